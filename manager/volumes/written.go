@@ -100,8 +100,9 @@ func (c *Catalog) WrittenBy(spec *swarm.ServiceSpec) (list []Written) {
 func (c *Catalog) hasDataOf(spec *swarm.ServiceSpec, a area, cp *Copy) bool {
 	mayStartEmpty := spec.Labels[store.LabelVolumeHome] == "off"
 	isConfigFile := cp.SingleFile && project.Within(a.target, "/etc")
+	isInitScript := project.Within(a.target, "/docker-entrypoint-initdb.d") // A database only reads those.
 	isUntouched := len(cp.Users[spec.Name]) == 0 || cp.State == volume.New || c.IsUnwritten(cp)
-	if isUntouched || mayStartEmpty || isConfigFile {
+	if isUntouched || mayStartEmpty || isConfigFile || isInitScript {
 		return false
 	}
 	if cp.Kind != volume.Unnamed {

@@ -124,6 +124,7 @@ func TestWhichEditsAbandonData(t *testing.T) {
 		{name: "a volume that is named as a cache", before: shop(db("gem_cache:/gems")), after: shop(db("gem_cache_app:/gems"))},
 		{name: "a volume whose name only begins so", before: shop(db("cache_data:/d")), after: shop(db("new:/d")), want: "cache_data"},
 		{name: "a database in a volume that is named as a cache", before: shop(postgres("cache:" + pgData)), after: shop(postgres("new:" + pgData)), want: "cache"},
+		{name: "a database's init script", before: shop(postgres("pg:"+pgData, "/srv/init.sql:/docker-entrypoint-initdb.d/init.sql")), after: shop(app("pg", "postgres:17", storedIn("pg:"+pgData)))},
 		{name: "temporary files", before: shop(db(), web("a:/app/temp/")), after: shop(db())},
 		{name: "a service that may start empty", before: shop(changed(db("a:/d"), with(`"Labels":{"skein.volume.home":"off"}`))), after: shop(db("b:/d"))},
 		{name: "an anonymous volume gets a name", before: shop(db()), after: shop(db("pg:/d")), imageVolume: "/d"},
