@@ -1,8 +1,11 @@
 package stack
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/preview"
@@ -65,6 +68,41 @@ func TestOnlyTheEditThatIsMisreadIsARisk(t *testing.T) {
 			next, said := prepareAfter(t, cluster, d.stack.source, Options{})
 			if len(next.stack.risks) > 0 || said != "" {
 				t.Errorf("the next deploy has the risks %+v, and says %q", next.stack.risks, said)
+			}
+		})
+	}
+}
+
+func TestOnlyANewWaitForAServiceThatIsNoJobIsARisk(t *testing.T) {
+	const file = "services: {agent: {image: a, deploy: {mode: global}}, web: {image: a, depends_on: {agent: {condition: %s}}}}\n"
+	waits := fmt.Sprintf(file, project.Completed)
+
+	for _, test := range []struct {
+		name, before, risk string
+	}{
+		{name: "the condition is new", before: fmt.Sprintf(file, "service_started"), risk: "compose_web.depends_on"},
+		{name: "the condition stays", before: waits},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inDir(t, "a.yml", waits)
+			cluster := testCluster()
+			cluster.services[1].ID = "agent"
+			web := cluster.services[1]
+			web.ID = "web"
+			web.Spec.Name = "compose_web"
+			web.Spec.Mode = swarm.ServiceMode{Replicated: &swarm.ReplicatedService{}}
+			cluster.services = append(cluster.services, web)
+
+			deployed := project.Source{Files: []project.SourceFile{{Name: "a.yml", Text: test.before}}}
+			d, said := prepareAfter(t, cluster, &deployed, Options{})
+			var names []string
+			for _, risk := range d.stack.risks {
+				names = append(names, risk.Name)
+			}
+
+			warns := strings.Contains(said, "would not wait for the end of compose_agent")
+			if strings.Join(names, " ") != test.risk || warns != (test.risk == "") {
+				t.Errorf("the risks are %+v, and it says %q", d.stack.risks, said)
 			}
 		})
 	}

@@ -1,6 +1,8 @@
 package stack
 
 import (
+	"fmt"
+
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
@@ -29,7 +31,7 @@ func (c *cluster) makeJobs(s *Stack) {
 				continue
 			}
 			if have, ok := deployed[spec.Name]; spec.Mode.Global != nil || ok && have.Spec.Mode.ReplicatedJob == nil {
-				s.ignore("service "+spec.Name+" is no job, so it never completes: remove it, and deploy it as one", "services", waiter, "depends_on", key)
+				s.misread(waitForNoJob(s.Services[waiter].Name, waiter, spec.Name, key))
 				delete(conditions, key)
 				continue
 			}
@@ -43,5 +45,15 @@ func (c *cluster) makeJobs(s *Stack) {
 				spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
 			}
 		}
+	}
+}
+
+// waitForNoJob is the wait for the end of a service that cannot become a job. The waiter would start before a migration has run.
+func waitForNoJob(waiter, waiterKey, awaited, awaitedKey string) misreadKey {
+	return misreadKey{
+		path:  []string{"services", waiterKey, "depends_on", awaitedKey},
+		name:  waiter + ".depends_on",
+		cause: fmt.Sprintf("service %s would not wait for the end of %s, which is no job", waiter, awaited),
+		fix:   fmt.Sprintf(`remove it with "skein service rm %s" and deploy again. A global service needs the mode global-job`, awaited),
 	}
 }
