@@ -36,7 +36,7 @@
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services) with swarm.go, managers.go, deploy.go, rollouts.go, gooddeploys.go, route.go with proxies.go, nodes.go with trial.go, alarms.go and
 // machine.go, onemore.go, bystander.go, site.go and visitor.go (the routed service), compare.go (two builds, targets), peer.go (Docker),
-// downtime.go, overload*.go with ownshare.go, streams*.go, routecost.go, statuscost.go, roundtrips.go with triprelay.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
+// downtime.go, overload*.go with ownshare.go, streams*.go, routecost.go, statuscost.go, safedeploys.go, roundtrips.go with triprelay.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
 import (
@@ -126,6 +126,7 @@ func steps() []step {
 		{"streams", "WebSockets, downloads and queue workers through scaling and deploys, beside -old and HAProxy", ownClusters, (*bench).streams},
 		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},
 		{"status-cost", "the CPU of status and of status APP with 50 stacks, beside -old", ownClusters, (*bench).statusCost},
+		{"safe-deploys", "the gate, remembered files, promotions, credential files and large binds at two sizes, beside -old", ownClusters, (*bench).safeDeploys},
 		{"round-trips", "sequential round trips of everyday commands over TCP, beside -old and docker", ownClusters, (*bench).roundTrips},
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed, beside -old", ownClusters, (*bench).builds},
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
@@ -198,7 +199,7 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", peerProgram("dockerd"), "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", peerProgram("containerd"), "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, streams, route-cost, overload-streams, overload-page-scaling, overload-releases, status-cost, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, streams, route-cost, overload-streams, overload-page-scaling, overload-releases, status-cost, safe-deploys, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
