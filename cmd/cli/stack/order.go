@@ -31,7 +31,7 @@ func (c *cluster) makeJobs(s *Stack) {
 				continue
 			}
 			if have, ok := deployed[spec.Name]; spec.Mode.Global != nil || ok && have.Spec.Mode.ReplicatedJob == nil {
-				s.misread(waitForNoJob(s.Services[waiter].Name, waiter, spec.Name, key))
+				s.misread(s.waitForNoJob(waiter, key))
 				delete(conditions, key)
 				continue
 			}
@@ -49,11 +49,19 @@ func (c *cluster) makeJobs(s *Stack) {
 }
 
 // waitForNoJob is the wait for the end of a service that cannot become a job. The waiter would start before a migration has run.
-func waitForNoJob(waiter, waiterKey, awaited, awaitedKey string) misreadKey {
+func (s *Stack) waitForNoJob(waiterKey, awaitedKey string) misreadKey {
+	waiter := s.Services[waiterKey]
+	awaited := s.Services[awaitedKey]
+
+	fix := fmt.Sprintf(`remove it with "skein service rm %s", and deploy again`, awaited.Name)
+	if awaited.Mode.Global != nil {
+		fix = "give it the mode global-job"
+	}
+
 	return misreadKey{
 		path:  []string{"services", waiterKey, "depends_on", awaitedKey},
-		name:  waiter + ".depends_on",
-		cause: fmt.Sprintf("service %s would not wait for the end of %s, which is no job", waiter, awaited),
-		fix:   fmt.Sprintf(`remove it with "skein service rm %s" and deploy again. A global service needs the mode global-job`, awaited),
+		name:  waiter.Name + ".depends_on",
+		cause: fmt.Sprintf("service %s would not wait for the end of %s, which is no job", waiter.Name, awaited.Name),
+		fix:   fix,
 	}
 }
