@@ -78,8 +78,8 @@ func TestBriefProgressSaysOnlyNews(t *testing.T) {
 			printed bool
 		}{
 			{name: "an early count"},
-			{name: "a count of a slow deploy", after: slowAfter, printed: true},
-			{name: "the same count", after: slowAfter},
+			{name: "a count of a slow deploy", after: time.Minute, printed: true},
+			{name: "the same count", after: time.Minute},
 			{name: "a reason to wait", detail: "no node", printed: true},
 			{name: "the same reason", detail: "no node"},
 			{name: "the verdict's cause", detail: "exit 3", cause: &project.Cause{Message: "web failed: exit 3"}},
@@ -93,6 +93,22 @@ func TestBriefProgressSaysOnlyNews(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyAFirstStartSaysEarlyWhatItWaitsFor(t *testing.T) {
+	for action, wantPrinted := range map[string]bool{project.Create: true, project.Update: false} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			v := newBriefView(&out, func([]string) {})
+			time.Sleep(10 * time.Second)
+
+			web := project.Progress{Name: "web", Action: action, State: project.Running, Wanted: 1, Pace: "health check fails"}
+			v.show(project.Deploy{Verdict: project.Verdict{State: project.Running}, Services: []project.Progress{web}})
+			if strings.Contains(out.String(), web.Pace) != wantPrinted {
+				t.Errorf("%s: got %q", action, &out)
+			}
+		})
+	}
 }
 
 func TestAServiceThatLacksTasksHasNotSucceeded(t *testing.T) {

@@ -10,8 +10,14 @@ import (
 	"skein/manager/api/project"
 )
 
-// slowAfter is how long a deploy must have printed no progress for a mere count of tasks to be news. An ordinary rolling update is quicker.
-const slowAfter = time.Minute
+// slowAfter is how long a deploy must have printed no progress for a service's count of tasks to be news. An ordinary rolling update takes
+// less than a minute. A first start is no routine, and its line says what it waits for, such as a download or a health check that fails.
+func slowAfter(p project.Progress) time.Duration {
+	if p.Action == project.Create {
+		return 10 * time.Second
+	}
+	return time.Minute
+}
 
 // briefView is view without --verbose. It leaves out what the plan has said, and what the verdict will say.
 type briefView struct {
@@ -33,7 +39,7 @@ func (v *briefView) show(d project.Deploy) {
 			fmt.Fprintln(v.out, printable.Line(event.Message))
 		}
 	}
-	isSlow := !d.State.Done() && time.Since(v.printedAt) >= slowAfter
+	silence := time.Since(v.printedAt)
 	for _, p := range d.Services {
 		last := v.printed[p.Name]
 		if !hasOwnDetail(p, d.Cause) {
@@ -43,6 +49,7 @@ func (v *briefView) show(d project.Deploy) {
 		isActive := p.State != project.Waiting
 		hasNewDetail := p.Detail != "" && p.Detail != last.Detail
 		hasNewCount := !p.State.Done() && p.Ready < p.Wanted && p != last.Progress && !last.repeatsTooSoon(p)
+		isSlow := !d.State.Done() && silence >= slowAfter(p)
 		if isActive && (hasNewDetail || isSlow && hasNewCount) {
 			v.printed[p.Name] = last.followedBy(p)
 			v.printedAt = time.Now()
