@@ -14,7 +14,7 @@ import (
 // TestCertificates has the manager order, and a worker answer the challenges.
 func TestCertificates(t *testing.T) {
 	const host = "acme.certificates.test"
-	u := newUser(t)
+	u := newLoneUser(t) // The CA gets an order for every route of the cluster, and an app whose order fails is degraded.
 	ca, err := acmetest.Start(acmetest.Config{Listen: u.HostAddr(), Target: netip.MustParseAddr(u.Nodes[1].Address), HTTPPort: 80, TLSPort: 443, Only: host})
 	if err != nil {
 		t.Fatal(err)

@@ -94,6 +94,13 @@ func newUser(t *testing.T) *user {
 	t.Helper()
 	lab.NeedRoot(t)
 	t.Parallel()
+	return newLoneUser(t)
+}
+
+// newLoneUser is for a test that changes the whole cluster for a while. It runs before the parallel tests, with none beside it.
+func newLoneUser(t *testing.T) *user {
+	t.Helper()
+	lab.NeedRoot(t)
 	if err := startShared(); err != nil {
 		t.Fatal(err)
 	}
