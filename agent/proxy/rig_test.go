@@ -203,6 +203,8 @@ func (r *rig) post(url string) <-chan string {
 func (r *rig) raw(text string) (read func() string) {
 	c, err := r.dial(r.t.Context(), "", ":80")
 	r.must(err)
+	r.t.Cleanup(func() { c.Close() }) // If the caller drops read, the garbage collector would close the connection, and so cancel the request.
+
 	r.must(c.SetDeadline(time.Now().Add(patience)))
 	_, err = io.WriteString(c, text)
 	r.must(err)
