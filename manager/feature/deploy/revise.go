@@ -2,14 +2,12 @@ package deploy
 
 import (
 	"context"
-	"iter"
 	"maps"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
-	"skein/manager/api/route"
 	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -19,7 +17,7 @@ import (
 
 // changeOf returns a change of a stack as it is, to which the caller adds what it wants.
 func changeOf(tx store.ReadTx, stack string, intent revise.Intent, stage revise.Stage) revise.Change {
-	return revise.Change{Intent: intent, Stage: stage, Stack: stack, InForce: servicesOf(tx, stack), Deploys: pastDeploys{tx, stack}}
+	return revise.Change{Intent: intent, Stage: stage, Stack: stack, InForce: servicesOf(tx, stack), Deploys: pastDeploysOf(tx, stack)}
 }
 
 func (r *record) intent() revise.Intent {
@@ -183,56 +181,4 @@ func lastBaseline(tx store.ReadTx, stack string) uint64 {
 		}
 	}
 	return 0
-}
-
-// pastDeploys implements revise.Deploys.
-type pastDeploys struct {
-	tx    store.ReadTx
-	stack string
-}
-
-func (d pastDeploys) Specs() iter.Seq[*swarm.ServiceSpec] {
-	return func(yield func(*swarm.ServiceSpec) bool) {
-		for _, rec := range history(d.tx, d.stack) {
-			services := revisions.Get(d.tx, rec.ID).Value.Services
-			for _, name := range keys(services) {
-				if !yield(services[name].Spec) {
-					return
-				}
-			}
-		}
-	}
-}
-
-func (d pastDeploys) NamedReplicas(name string) bool {
-	for _, rec := range history(d.tx, d.stack) {
-		if rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.step(name) == nil {
-			continue
-		}
-		svc := revisions.Get(d.tx, rec.ID).Value.Services[name]
-		if svc.NamesReplicas != nil {
-			return *svc.NamesReplicas
-		}
-		if rec.Source != project.FromRollback {
-			// Docker's client and releases before 0.9.0 do not say. They write one replica for a file that names none.
-			replicas, replicated := replicasOfSpec(svc.Spec)
-			return replicated && replicas != 1
-		}
-	}
-	return false
-}
-
-// SetMaintenance looks at the last good deploy of the service, and at those since.
-func (d pastDeploys) SetMaintenance(name string, r route.Route) bool {
-	for _, rec := range history(d.tx, d.stack) {
-		if rec.Source == project.FromCluster || rec.step(name) == nil {
-			continue
-		}
-		routes := route.Of(revisions.Get(d.tx, rec.ID).Value.Services[name].asked())
-		set := slices.ContainsFunc(routes, func(o route.Route) bool { return o.Same(r) && o.Maintenance })
-		if set || rec.isBaseline() {
-			return set
-		}
-	}
-	return false
 }

@@ -1,0 +1,81 @@
+package deploy
+
+import (
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/store"
+)
+
+// This file answers what package revise asks about the earlier deploys of a stack.
+
+// pastDeploys implements revise.Deploys. Each service of a stack asks, so it decodes each document only once.
+type pastDeploys struct {
+	newestFirst func() []pastDeploy
+}
+
+type pastDeploy struct {
+	*record
+	services func() map[string]service
+}
+
+func pastDeploysOf(tx store.ReadTx, stack string) pastDeploys {
+	return pastDeploys{newestFirst: sync.OnceValue(func() (deploys []pastDeploy) {
+		for _, rec := range history(tx, stack) {
+			services := sync.OnceValue(func() map[string]service { return revisions.Get(tx, rec.ID).Value.Services })
+			deploys = append(deploys, pastDeploy{record: rec, services: services})
+		}
+		return deploys
+	})}
+}
+
+func (d pastDeploys) Specs() iter.Seq[*swarm.ServiceSpec] {
+	return func(yield func(*swarm.ServiceSpec) bool) {
+		for _, rec := range d.newestFirst() {
+			services := rec.services()
+			for _, name := range keys(services) {
+				if !yield(services[name].Spec) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (d pastDeploys) NamedReplicas(name string) bool {
+	for _, rec := range d.newestFirst() {
+		if rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.step(name) == nil {
+			continue
+		}
+		svc := rec.services()[name]
+		if svc.NamesReplicas != nil {
+			return *svc.NamesReplicas
+		}
+		if rec.Source != project.FromRollback {
+			// Docker's client and releases before 0.9.0 do not say. They write one replica for a file that names none.
+			replicas, replicated := replicasOfSpec(svc.Spec)
+			return replicated && replicas != 1
+		}
+	}
+	return false
+}
+
+// SetMaintenance looks at the last good deploy of the service, and at those since.
+func (d pastDeploys) SetMaintenance(name string, r route.Route) bool {
+	for _, rec := range d.newestFirst() {
+		if rec.Source == project.FromCluster || rec.step(name) == nil {
+			continue
+		}
+		routes := route.Of(rec.services()[name].asked())
+		set := slices.ContainsFunc(routes, func(o route.Route) bool { return o.Same(r) && o.Maintenance })
+		if set || rec.isBaseline() {
+			return set
+		}
+	}
+	return false
+}
