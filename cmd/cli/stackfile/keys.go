@@ -1,6 +1,7 @@
 package stackfile
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -52,7 +53,7 @@ func Refusal(files []File, service string, err error) Note {
 	return At(files, text, path...)
 }
 
-// Locate puts file and line before a loader's error, if its text names a key or a service.
+// Locate puts file and line before a loader's error, if its text names a key or a service, or is about a port.
 func Locate(files []File, err error) error {
 	if err == nil {
 		return nil
@@ -65,6 +66,10 @@ func Locate(files []File, err error) error {
 			}
 		}
 	}
+	if note, found := locateBadPort(files, err); found {
+		return errors.New(note.String())
+	}
+
 	find := func(pattern string) []string {
 		if m := regexp.MustCompile(pattern).FindStringSubmatch(err.Error()); m != nil {
 			return strings.FieldsFunc(m[1], func(r rune) bool { return strings.ContainsRune(".[]", r) })
