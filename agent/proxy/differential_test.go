@@ -393,14 +393,8 @@ func TestRefusalReachesAClientThatOnlySends(t *testing.T) {
 	r.task("web", "a", 1, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "who are you", http.StatusUnauthorized) })
 	for options, want := range map[string]string{"": "who are you", "buffer-uploads=off": "who are you", "max-body=1": " 413 "} {
 		r.service("web", "shop.test "+options, nil)
-		c, err := r.dial(t.Context(), "", ":80")
-		r.must(err)
-		t.Cleanup(func() { c.Close() })
-		r.must(c.SetDeadline(time.Now().Add(patience)))
-
 		const size = 32 << 20 // more than the sockets hold
-		_, err = fmt.Fprintf(c, "PUT / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: %d\r\n\r\n%s", size, make([]byte, size))
-		r.must(err)
+		c := r.sendText(fmt.Sprintf("PUT / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: %d\r\n\r\n%s", size, make([]byte, size)))
 
 		// After a buffered body the connection stays open, so only the response can be read to its end.
 		response, err := http.ReadResponse(bufio.NewReader(c), nil)

@@ -201,18 +201,24 @@ func (r *rig) post(url string) <-chan string {
 
 // raw sends text, and returns a function that reads until the proxy closes.
 func (r *rig) raw(text string) (read func() string) {
-	c, err := r.dial(r.t.Context(), "", ":80")
-	r.must(err)
-	r.t.Cleanup(func() { c.Close() }) // If the caller drops read, the garbage collector would close the connection, and so cancel the request.
-
-	r.must(c.SetDeadline(time.Now().Add(patience)))
-	_, err = io.WriteString(c, text)
-	r.must(err)
+	c := r.sendText(text)
 	return func() string {
 		defer c.Close()
 		b, _ := io.ReadAll(c)
 		return string(b)
 	}
+}
+
+// sendText writes a text to a new connection to the proxy.
+func (r *rig) sendText(text string) net.Conn {
+	c, err := r.dial(r.t.Context(), "", ":80")
+	r.must(err)
+	r.t.Cleanup(func() { c.Close() }) // If the caller drops the connection, the garbage collector would close it, and so cancel the request.
+
+	r.must(c.SetDeadline(time.Now().Add(patience)))
+	_, err = io.WriteString(c, text)
+	r.must(err)
+	return c
 }
 
 func (r *rig) want(got string, parts ...string) {
