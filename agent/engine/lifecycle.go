@@ -518,6 +518,7 @@ func (e *Engine) startHealth(c *containers.Entry) {
 			// If the write fails, a new daemon at worst grants the rest of the period.
 			_ = c.Update(func(r *record.Container) { r.FirstStartPeriod = 0 })
 		},
+		ShortageExcuses: func(probeStart time.Time) bool { return e.Memory.ExcusesProbe(r, probeStart) },
 	})
 	c.SetHealth(m)
 	e.work.Go(run)

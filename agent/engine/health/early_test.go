@@ -45,6 +45,7 @@ func TestEarlyProbes(t *testing.T) {
 			_, run := New(t.Context(), Config{
 				Container: r, Prober: passesFrom(begun.Add(c.passes)), Paused: func() bool { return false },
 				Listens: func() bool { return time.Since(begun) >= c.listens }, Changed: func(s container.HealthStatus) { changed <- s }, StreakChanged: func() {},
+				ShortageExcuses: func(time.Time) bool { return false },
 			})
 			go run()
 			if got, after := <-changed, time.Since(begun); got != c.want || after < c.from || after > c.to {

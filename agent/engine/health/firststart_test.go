@@ -83,6 +83,7 @@ func TestFirstStart(t *testing.T) {
 					Changed:         func(container.HealthStatus) { stop() },
 					StreakChanged:   func() {},
 					FirstStartEnded: func() { r.FirstStartPeriod = 0 },
+					ShortageExcuses: func(time.Time) bool { return false },
 				})
 				run()
 

@@ -40,6 +40,9 @@ type Config struct {
 	ListensItself func() bool
 	// FirstStartEnded is called once for a container that was in its first start.
 	FirstStartEnded func()
+
+	// ShortageExcuses reports whether the node's lack of memory is to blame for a failed probe that began at that time.
+	ShortageExcuses func(probeStart time.Time) bool
 }
 
 // Monitor checks one run of a container.
@@ -129,6 +132,8 @@ func (h *Monitor) status() container.HealthStatus {
 
 // record takes a probe's result and reports whether the status changed.
 func (h *Monitor) record(res *container.HealthcheckResult, retries int, inStart bool) bool {
+	blamesNode := res.ExitCode != 0 && h.cfg.ShortageExcuses(res.Start)
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	old := h.report.Status
@@ -140,6 +145,8 @@ func (h *Monitor) record(res *container.HealthcheckResult, retries int, inStart 
 		h.report.FailingStreak, h.report.Status = 0, container.Healthy
 	} else if inStart && old == container.Starting {
 		h.report.FailingStreak = 0 // Probes that could not be run may have counted.
+	} else if blamesNode {
+		h.report.FailingStreak = max(h.report.FailingStreak, 1) // The check shows as failing, but uses up no further retry.
 	} else {
 		h.report.FailingStreak++
 		if h.report.FailingStreak >= retries {

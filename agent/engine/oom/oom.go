@@ -45,6 +45,8 @@ type Service struct {
 	extraScore   int
 	arrivals     arrivals
 	buildSteps   []*buildStep // the oldest first
+	// lastShortage is the last reading at which the machine thrashed, and had a victim to end.
+	lastShortage time.Time
 }
 
 // New returns a Service that knows no task.
@@ -150,7 +152,11 @@ func (s *Service) watch(ctx context.Context) {
 		case <-aligned.After(pause):
 			now := readPressure()
 			hasStalled = now.stalled > killer.detector.last.stalled
-			killer.endVictims(ctx, killer.detector.needsVictim(now))
+			isVictimDue := killer.detector.needsVictim(now)
+			if killer.detector.isThrashing {
+				s.noteThrashing(now.at, s.observe(nil))
+			}
+			killer.endVictims(ctx, isVictimDue)
 			pause = killer.detector.pause()
 		}
 

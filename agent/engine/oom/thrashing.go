@@ -70,6 +70,7 @@ func showsExhaustedMemory(procDir string) bool {
 type thrashDetector struct {
 	isExhausted func() bool
 	last        pressure
+	isThrashing bool // in the time before the last reading
 	thrashedFor time.Duration
 	lastVictim  time.Time
 	lastStall   time.Time
@@ -92,7 +93,8 @@ func (d *thrashDetector) needsVictim(now pressure) bool {
 		d.lastStall = now.at
 	}
 
-	if stalled.Seconds() < stalledShare*elapsed.Seconds() || !d.isExhausted() {
+	d.isThrashing = stalled.Seconds() >= stalledShare*elapsed.Seconds() && d.isExhausted()
+	if !d.isThrashing {
 		// A machine that thrashes has a calm second now and then, which must not start the count anew.
 		d.thrashedFor = max(d.thrashedFor-elapsed, 0)
 		return false
