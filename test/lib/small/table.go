@@ -81,7 +81,11 @@ var Table = []Case{
 	scaleBeside(Case{Name: "scale-large-only-replica", prepare: []act{addOnlyReplica(manager, 400)}}),
 	scaleBeside(Case{Name: "scale-large-outside-process", act: besideOutsideProcess(450, scaleUntilKill)}),
 
-	typicalShop(Case{Name: "build", Fits: true, MayThrash: true, replicas: 3, prepare: []act{leaveAvailable(manager, nearlyFullMB)}, act: build}),
+	// The database's check would give it up before the build step is ended.
+	typicalShop(Case{
+		Name: "build", Fits: true, MayThrash: true, replicas: 3, variables: []string{"CHECK_EVERY=1s", "CHECK_RETRIES=5"},
+		prepare: []act{leaveAvailable(manager, nearlyFullMB)}, act: build,
+	}),
 	typicalShop(Case{Name: "file-copy", Fits: true, MayThrash: true, replicas: 3, prepare: []act{writeFile, leaveAvailable(manager, nearlyFullMB)}, act: copyFile}),
 	// The manager has room for two of the five, and the worker for four.
 	typicalShop(Case{

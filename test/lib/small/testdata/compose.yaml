@@ -59,7 +59,13 @@ services:
         exec start-stop-daemon -S -n none -c app -x /usr/lib/postgresql/15/bin/postgres -- -h '*' -k /tmp -c jit=off -c shared_buffers=${DB_MB}MB 2>>/data/log
     stop_signal: SIGINT
     volumes: ["pg:/data"]
-    healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, app, -d, postgres], start_period: 10m, start_interval: 2s}
+    healthcheck:
+      test: [CMD, pg_isready, -h, 127.0.0.1, -U, app, -d, postgres]
+      interval: ${CHECK_EVERY:-30s}
+      timeout: ${CHECK_EVERY:-30s}
+      retries: ${CHECK_RETRIES:-3}
+      start_period: 10m
+      start_interval: 2s
     deploy:
       placement: {constraints: ["node.role==${DB_ROLE}"]}
   web:
