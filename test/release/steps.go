@@ -223,7 +223,7 @@ func demoSteps() (steps []step) {
 			name:     "demo-" + place.name,
 			about:    "test/demo " + place.about + "; from the source",
 			command:  "test/release/places/run " + place.name + " test/demo",
-			inputs:   []string{"test/demo", "test/flags", "test/modules", "test/lib/privileges", "test/setup", "test/unpack", "test/vm", "test/release/places", ".ci/packages"},
+			inputs:   []string{"test/demo", "test/flags", "test/toolexec", "test/modules", "test/lib/privileges", "test/setup", "test/unpack", "test/vm", "test/release/places", ".ci/packages"},
 			evidence: []string{"PASS " + place.name + " test/demo"},
 		})
 	}
