@@ -96,8 +96,8 @@ func runRequest(args []string) error {
 func packagesAtOnce(running tier.Tier) int {
 	processors := runtime.GOMAXPROCS(0)
 	if running == tier.Quick {
-		// Its first three packages wait for a minute or more, and have only one cluster between them.
-		return processors + 2
+		// Four of its first packages wait for a minute or more, and have only one real cluster between them.
+		return processors + 3
 	}
 	return processors + 1
 }
