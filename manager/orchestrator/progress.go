@@ -70,8 +70,9 @@ func (p *pass) progressOf(s *slot, tried attempt) progress {
 		}
 
 	case slotPaused:
-		// Only a task that the node has already can come up there.
-		if !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
+		// Only a new task that the node has already can come up there. The old one stays if its successor was called off.
+		isOnItsWay := func(t *store.Task) bool { return t.State >= api.TaskAssigned && ofThisUpdate(p.svc, t) }
+		if !slices.ContainsFunc(s.wanted, isOnItsWay) {
 			return notWaitedFor
 		}
 

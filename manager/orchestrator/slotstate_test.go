@@ -51,6 +51,8 @@ func TestSlotStates(t *testing.T) {
 		{name: "a paused node with the old version", service: "global", unseen: "service web image=v2; node a pause", want: slotPaused},
 		{name: "a paused node that has the new task", service: "global", settled: "service web force=1;", unseen: "node a pause",
 			want: slotPaused, countsAs: starting},
+		{name: "a paused node whose new task was called off", service: "global u.order=start-first",
+			settled: "service web image=v2;", unseen: "stop web.a; node a pause", want: slotPaused, countsAs: progress{made: true}},
 		{name: "a node that cannot start the new task", service: "global", settled: "service web force=1;", unseen: "node a unfit=DISK_FULL",
 			want: slotSuspended, countsAs: progress{made: true}},
 	} {
