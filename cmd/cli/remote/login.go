@@ -37,12 +37,33 @@ type login struct {
 	prompting bool
 }
 
+// keptLogin is the key of a context's *login to a machine.
+type keptLogin Machine
+
+// KeepLogin logs in, and returns a context whose calls to the machine all use that login. If it is lost, they fail with
+// ErrConnectionLost, because a new one could lead to another machine.
+func (m Machine) KeepLogin(ctx context.Context) (context.Context, error) {
+	l, err := m.liveLogin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if l.relay == nil {
+		return nil, m.restrictedKeyError()
+	}
+	return context.WithValue(ctx, keptLogin(l.machine), l), nil
+}
+
 // login returns the machine's login, which it makes if there is none.
 func (m Machine) login(ctx context.Context) (*login, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	m.Socket = ""
+	if kept, isKept := ctx.Value(keptLogin(m)).(*login); isKept {
+		return kept, nil
+	}
+
 	logins.Lock()
 	l := logins.current[m]
 	if l == nil || l.mayRetry(time.Now()) {

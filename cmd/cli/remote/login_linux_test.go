@@ -201,6 +201,32 @@ func TestSSHDLoginAfterReboot(t *testing.T) {
 	s.wantConnections(3)
 }
 
+func TestSSHDAKeptLoginIsNotMadeAgain(t *testing.T) {
+	s := newSite(t)
+	kept, err := prod.KeepLogin(t.Context())
+	s.check(err)
+	c, _ := s.greeted(prod.Dial(kept, "", ""))
+
+	s.shell("kill $(cat connections)")
+	if _, err := io.ReadAll(c); !errors.Is(err, ErrConnectionLost) {
+		t.Fatalf("the open connection ended with %v", err)
+	}
+
+	// Another caller logs in again meanwhile.
+	s.dial(prod)
+
+	if _, err := prod.Run(kept, nil, "true"); !errors.Is(err, ErrConnectionLost) {
+		t.Errorf("a command after the loss: %v", err)
+	}
+	if _, err := prod.Dial(kept, "", ""); !errors.Is(err, ErrConnectionLost) {
+		t.Errorf("a connection after the loss: %v", err)
+	}
+	if _, err := staging.Run(kept, nil, "true"); err != nil {
+		t.Errorf("a command on another machine: %v", err)
+	}
+	s.wantConnections(3)
+}
+
 func TestSSHDSilentMachine(t *testing.T) {
 	s := newSite(t)
 	s.shell("touch silent")

@@ -125,7 +125,7 @@ func (m Machine) Run(ctx context.Context, stdin io.Reader, command ...string) (s
 		return "", err
 	}
 	if l.relay == nil {
-		return "", fmt.Errorf("your key for %s may only reach the daemon: use one without command= in authorized_keys", m)
+		return "", m.restrictedKeyError()
 	}
 	c, err := l.relay.open(ctx, append([]string{"sh", "-c", asRoot, "sh"}, command...))
 	if err != nil {
@@ -162,4 +162,8 @@ func exchange(ctx context.Context, c *conn, stdin io.Reader) (string, error) {
 		return "", cmp.Or(ctx.Err(), err)
 	}
 	return string(output), nil
+}
+
+func (m Machine) restrictedKeyError() error {
+	return fmt.Errorf("your key for %s may only reach the daemon: use one without command= in authorized_keys", m)
 }
