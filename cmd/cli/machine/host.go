@@ -99,6 +99,12 @@ func (h *host) readIdentity(ctx context.Context) error {
 
 // act changes a machine, if its login still leads to the machine and the node that the plan was made for.
 func (h *host) act(ctx context.Context, what string, action func(context.Context) error) error {
+	// A new login between the check and the change could lead to another machine.
+	ctx, err := h.shell.keepLogin(ctx)
+	if err != nil {
+		return h.failed(what, err)
+	}
+
 	found, err := h.shell.identify(ctx)
 	if err != nil {
 		return h.failed(what, err)

@@ -189,6 +189,16 @@ type simLink struct {
 	login remote.Machine
 }
 
+// keptLoginKey is the SSH name under which a context has a *keptLogin.
+type keptLoginKey string
+
+// keptLogin has the machine that the first call of its context has reached.
+type keptLogin struct{ to *server }
+
+func (l simLink) keepLogin(ctx context.Context) (context.Context, error) {
+	return context.WithValue(ctx, keptLoginKey(l.login.Host), &keptLogin{}), nil
+}
+
 // call runs one request on the machine.
 func (l simLink) call(ctx context.Context, kind access, request func(*server) error) error {
 	named := slices.IndexFunc(l.servers, func(s *server) bool { return s.name == l.login.Host })
@@ -207,6 +217,12 @@ func (l simLink) call(ctx context.Context, kind access, request func(*server) er
 	l.advance()
 	defer l.advance()
 	s := cmp.Or(l.connections[l.login.Host], l.names[l.login.Host])
+	if kept, isKept := ctx.Value(keptLoginKey(l.login.Host)).(*keptLogin); isKept {
+		if kept.to != nil && kept.to != l.connections[l.login.Host] {
+			return errSimLost
+		}
+		kept.to = s
+	}
 	delete(l.connections, l.login.Host)
 	if !s.online() || s.dropsSSH {
 		return errSimUnreachable

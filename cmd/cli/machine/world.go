@@ -70,6 +70,8 @@ type identity struct {
 
 // shell is root's access to a machine. Each action can be repeated.
 type shell interface {
+	// keepLogin returns a context whose calls to this machine and its daemon share one SSH login, and fail if that is lost.
+	keepLogin(ctx context.Context) (context.Context, error)
 	// identify finds the node's ID also while its daemon is stopped, or else fails with errDaemonSilent.
 	identify(ctx context.Context) (identity, error)
 	facts(ctx context.Context) (facts, error)

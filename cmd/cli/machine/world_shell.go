@@ -38,6 +38,8 @@ func (s sshShell) read(ctx context.Context, args ...string) (facts, error) {
 	return parseFacts(out), err
 }
 
+func (s sshShell) keepLogin(ctx context.Context) (context.Context, error) { return s.KeepLogin(ctx) }
+
 func (s sshShell) identify(ctx context.Context) (found identity, _ error) {
 	f, err := s.read(ctx, "identity")
 	if err != nil {
