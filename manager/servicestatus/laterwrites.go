@@ -128,7 +128,8 @@ func (h updateHistory) fateOfFields() fate {
 
 	var result fate
 	for _, revision := range later {
-		wasOut := result.kind == stands && h.followsCompletedUpdate(revision)
+		// A spec that needs no new tasks counts as good at once, also while its command still waits.
+		wasOut := result.kind == stands && update.replacesTasks() && h.followsCompletedUpdate(revision)
 		if wasOut {
 			return fate{}
 		}
@@ -161,6 +162,10 @@ type fieldEdit struct {
 
 func newFieldEdit(before, written specfields.Fields) fieldEdit {
 	return fieldEdit{before: before, written: written, changed: differing(before, written)}
+}
+
+func (e fieldEdit) replacesTasks() bool {
+	return specfields.Changes(slices.Collect(maps.Values(e.changed))).ReplacesTasks()
 }
 
 // fateIn compares the changed fields with those of a later spec. It also returns those that decide.

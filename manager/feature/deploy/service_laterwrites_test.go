@@ -14,6 +14,7 @@ func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
 	var (
 		restarted = with(`"TaskTemplate":{"ForceUpdate":1}`)
 		variable  = with(`"TaskTemplate":{"ContainerSpec":{"Env":["A=1"]}}`)
+		confined  = with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname!=other"]}}`)
 		labelled  = with(`"Labels":{"team":"a"}`)
 		rollsBack = with(`"UpdateConfig":{"FailureAction":"rollback"}`)
 	)
@@ -48,6 +49,7 @@ func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
 		{"rolled back", steps{web("v2"), rollBack}, project.RolledBack, 0, "somebody asked"},
 		{"rolled back twice", steps{web("v2"), rollBack, rollBack}, project.Succeeded, 0, ""},
 		{"its port is removed", steps{web("v1", port("8081")), web("v1")}, project.RolledBack, 0, "Ports.8081"},
+		{"its constraint is removed", steps{web("v1", confined), web("v2")}, project.RolledBack, 0, "Constraints"},
 		{"overtaken, and then restored", steps{web("v2"), web("v3"), web("v1")}, project.RolledBack, 0, "revision 4"},
 
 		{"a third image", steps{web("v2"), web("v3")}, project.Succeeded, 3, "has overtaken this update"},
@@ -64,6 +66,7 @@ func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
 		{"out before a restart", steps{web("v2"), complete, web("v2", restarted), complete, web("v1")}, project.Succeeded, 0, ""},
 
 		{"another field", steps{web("v2"), web("v2", variable)}, project.Succeeded, 0, ""},
+		{"its constraint stays", steps{web("v1", confined), web("v2", confined)}, project.Succeeded, 0, ""},
 		{"scaling", steps{web("v2"), web("v2", replicas(2))}, project.Succeeded, 0, ""},
 		{"a restart", steps{web("v2"), web("v2", restarted)}, project.Succeeded, 0, ""},
 		{"its label and replicas are restored", steps{web("v2", labelled, replicas(2)), web("v2")}, project.Succeeded, 0, ""},
