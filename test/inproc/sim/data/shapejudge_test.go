@@ -360,7 +360,12 @@ func (h *shaped) lackAtEnd(tx store.ReadTx) (rule, lack string) {
 
 func (h *shaped) lackBesideMisfit(svc *store.Service, misfit release) string {
 	previous := releaseOf(svc.Previous)
-	if h.isJob() || svc.Previous == nil || !h.canWork(previous) || updateState(svc) == swarm.UpdateStateRollbackStarted {
+	if h.isJob() || svc.Previous == nil || !h.canWork(previous) {
+		return ""
+	}
+
+	// The previous version is then the one that was rolled back from. A rollback completes without a task if all nodes are drained.
+	if state := updateState(svc); state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackCompleted {
 		return ""
 	}
 
