@@ -35,14 +35,13 @@ func TestUpgradeAfterRecovery(t *testing.T) {
 	before := map[int]string{0: pids(t, l, 0), 1: pids(t, l, 1), survivor: pids(t, l, survivor)}
 
 	// One manager is out already: it has restarted under a leader that has returned.
-	killDaemon(t, l, survivor)
-	awaitManagers(l, 0, 2)
-	start(t, l, survivor)
-	l.Eventually(lab.Patience, "0.14.0 refuses its leader", func() (bool, string) {
-		log, err := os.ReadFile(filepath.Join(filepath.Dir(l.Nodes[survivor].StateDir), "daemon.log"))
-		sinceStart := string(log[max(0, strings.LastIndex(string(log), "msg=ready")):])
-		return strings.Contains(sinceStart, "its log is of the time before"), fmt.Sprint(err)
-	})
+	// 0.14.0 does not always refuse that leader, so the setup may take several starts.
+	const maxStarts = 5
+	for starts := 1; !refusesLeaderAfterRestart(t, l, survivor); starts++ {
+		if starts == maxStarts {
+			t.Fatalf("0.14.0 has followed its leader after each of %d starts", starts)
+		}
+	}
 
 	l.Cluster.Binary = lab.Binary(t)
 	for _, node := range []int{survivor, 0, 1} {
@@ -54,6 +53,25 @@ func TestUpgradeAfterRecovery(t *testing.T) {
 
 	l.RestartManagersAndCutPower()
 	answers(t, l, l.Nodes[survivor].Address, 3, lab.Patience)
+}
+
+// refusesLeaderAfterRestart restarts a manager once the first node sees the other two take part, and waits until it refuses or follows them.
+func refusesLeaderAfterRestart(t *testing.T, l *lab.Lab, node int) (refuses bool) {
+	logPath := filepath.Join(filepath.Dir(l.Nodes[node].StateDir), "daemon.log")
+
+	killDaemon(t, l, node)
+	awaitManagers(l, 0, 2)
+	earlier, err := os.ReadFile(logPath)
+	noError(t, err)
+	start(t, l, node)
+
+	l.Eventually(lab.Patience, "0.14.0 refuses or follows its leader", func() (bool, string) {
+		log, err := os.ReadFile(logPath)
+		sinceStart := strings.TrimPrefix(string(log), string(earlier))
+		refuses = strings.Contains(sinceStart, "its log is of the time before")
+		return refuses || strings.Contains(sinceStart, "a manager leads"), fmt.Sprint(err)
+	})
+	return refuses
 }
 
 // awaitManagers waits until a node sees so many managers take part. It can ask the leader only if it is one of them.
