@@ -17,6 +17,13 @@ const nightlyJob = `services:
     x-skein: {cron: {schedule: "@yearly"}}
 `
 
+// removeBehindASlowLink keeps the link of d slow until the command waits for the copy, which a busy machine could otherwise finish before.
+const removeBehindASlowLink = `set -o pipefail
+skein machine rm -y d 2>&1 | while read -r line; do
+	echo "$line"
+	case $line in *"waiting until other nodes have its images"*) ssh -n root@d tc qdisc replace dev eth0 root pfifo ;; esac
+done`
+
 // shrinking goes from three machines to two with databases that need a manager, and then to one with an image that is being copied.
 func shrinking(t *testing.T) {
 	r := newRig(t)
@@ -47,9 +54,9 @@ func shrinking(t *testing.T) {
 	r.annAwaits(eachHasItsData)
 
 	// No task takes the image of a cron job along.
-	r.ann("head -c 30M /dev/urandom >shop/ballast; skein build -q -t report shop", true)
+	r.ann("head -c 200M /dev/urandom >shop/ballast; skein build -q -t report shop", true)
 	r.ann("skein stack rm onb ond; mkdir jobs; printf %s "+quote(nightlyJob)+" >jobs/compose.yaml", true)
 	d.must("tc qdisc add dev eth0 root tbf rate 8mbit burst 64k latency 100ms")
-	r.ann("cd jobs; skein deploy -y jobs; skein machine rm -y d", true, "waiting until other nodes have its images")
+	r.ann("cd jobs; skein deploy -y jobs; "+removeBehindASlowLink, true, "waiting until other nodes have its images")
 	r.ann("skein cron run jobs_report", true)
 }
