@@ -80,7 +80,9 @@ func TestManagersCutOff(t *testing.T) {
 		// Where requests fail at all, their number depends on which task each one gets.
 		allowed := 0
 		if before[path].failed > 0 {
-			allowed = before[path].failed + now[path].sent/10
+			// A busy machine drops ticks, so the two clusters do not get the same number of requests.
+			atFormerRate := before[path].failed * now[path].sent / before[path].sent
+			allowed = atFormerRate + now[path].sent/10
 		}
 		if now[path].failed > allowed {
 			t.Errorf("%s: more than %d requests have failed, the first %s", path, allowed, now[path].firstFailure)
