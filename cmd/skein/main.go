@@ -12,7 +12,7 @@ import (
 )
 
 // version is the release that this source is, or leads to. In a package, the linker sets it.
-var version = "0.16.0"
+var version = "0.17.0"
 
 func main() {
 	superviseIfAsked() // first of all: the supervisor forks its zygote while this process is small

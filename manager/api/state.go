@@ -43,12 +43,12 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 14
+	FeatureLevel = 15
 	// MinLevel is the level of the previous release, since each minor release has a new one. This binary works beside nodes that know
 	// it, and leads no cluster below it. It still opens what was stored at any lower level.
 	MinLevel = FeatureLevel - 1
 	// PreviousRelease is the version that goes with MinLevel: the oldest client or daemon that this binary talks to.
-	PreviousRelease = "0.15.0"
+	PreviousRelease = "0.16.0"
 	// LevelSafeDefaults is the level of managers that protect data by default, and of nodes that report what those managers need to know
 	// about their volumes and tasks.
 	LevelSafeDefaults = 14
