@@ -15,4 +15,6 @@ func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, givenNames)
 	storetest.CheckGolden(t, Projects)
 	storetest.CheckGolden(t, freeServices)
+	storetest.CheckGolden(t, serverGrants)
+	storetest.CheckGolden(t, serverPrograms)
 }

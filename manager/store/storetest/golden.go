@@ -15,7 +15,10 @@ import (
 )
 
 // GoldenReleases names the folders in manager/store/testdata that hold a document of each collection of a release, with every field set.
-var GoldenReleases = []string{"release-0.9.0", "release-0.10.0", "release-0.11.0", "release-0.12.0", "release-0.13.0", "release-0.14.0", "release-0.15.0"}
+var GoldenReleases = []string{
+	"release-0.9.0", "release-0.10.0", "release-0.11.0", "release-0.12.0",
+	"release-0.13.0", "release-0.14.0", "release-0.15.0", "release-0.16.0",
+}
 
 // CheckGolden fails the test unless today's type of a collection keeps every field of the documents that releases have written.
 // Most of these types are private, so the package that owns the collection calls it. migrated names the fields that only

@@ -1,0 +1,11 @@
+package dispatcher
+
+import (
+	"testing"
+
+	"skein/manager/store/storetest"
+)
+
+func TestGoldenDocuments(t *testing.T) {
+	storetest.CheckGolden(t, targetListeners)
+}

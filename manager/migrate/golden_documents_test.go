@@ -1,0 +1,11 @@
+package migrate
+
+import (
+	"testing"
+
+	"skein/manager/store/storetest"
+)
+
+func TestGoldenDocuments(t *testing.T) {
+	storetest.CheckGolden(t, doneSteps)
+}
