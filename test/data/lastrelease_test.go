@@ -93,6 +93,7 @@ const (
 	releaseOfLevel9  release = "SKEIN_RELEASE_cf4e8699" // 0.9.0
 	releaseOfLevel11 release = "SKEIN_RELEASE_0fe49299" // 0.12.0
 	releaseOfLevel12 release = "SKEIN_RELEASE_30129a2a" // 0.13.0
+	releaseOfLevel13 release = "SKEIN_RELEASE_f8aeab2b" // 0.15.0
 )
 
 // binary skips the test if the release has not been built.

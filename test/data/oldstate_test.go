@@ -132,7 +132,7 @@ func (c *oldCluster) wantObjects(node int) {
 	}
 }
 
-// wantSkipRefused has this build's "skein upgrade" print the way through the previous release, and plan the first step of that way.
+// wantSkipRefused has this build's "skein upgrade" print the way through the releases between, and plans the first step of that way.
 func (c *oldCluster) wantSkipRefused() {
 	if c.level >= api.MinLevel {
 		return
@@ -142,14 +142,20 @@ func (c *oldCluster) wantSkipRefused() {
 	before := c.clusterVersion()
 	out, err := c.try(manager, "upgrade", "--exec", "false", c.Binary)
 	c.t.Logf("skein upgrade\n%s", out)
-	if err == nil || !strings.Contains(out, "upgrade to "+api.PreviousRelease+" first") {
+	if err == nil || !strings.Contains(out, " to "+api.PreviousRelease+" first") {
 		c.t.Errorf("skein upgrade: %v, want it to name the way through %s", err, api.PreviousRelease)
 	}
 	if now := c.clusterVersion(); now != before {
 		c.t.Errorf("the refused upgrade has changed the cluster from version %d to %d", before, now)
 	}
 
-	c.do(manager, c.hostname(manager), "upgrade", "--plan", lastRelease.binary(c.t))
+	// A cluster that is too old for the last release too goes to 0.15.0 first, with that release's own client.
+	next := lastRelease.binary(c.t)
+	if c.level < api.MinLevel-1 {
+		next = releaseOfLevel13.binary(c.t)
+		c.Binary = next
+	}
+	c.do(manager, c.hostname(manager), "upgrade", "--plan", next)
 }
 
 func (s *shop) clusterVersion() uint64 {

@@ -22,23 +22,47 @@ func releaseOf(version string, level uint32) *Release {
 }
 
 func TestRefuseSkip(t *testing.T) {
-	const finishOnly = `: run "skein swarm upgrade --finish", and then this command again`
-	throughPrevious := "upgrade to " + api.PreviousRelease + " first"
-	current := releaseOf("1.0.0", api.FeatureLevel)
+	const (
+		finishOnly = `run "skein swarm upgrade --finish", and then this command again`
+
+		throughOne = `upgrade to 0.16.0 first
+1. Run "skein upgrade" with the directory or URL of 0.16.0.
+2. Run "skein swarm upgrade --finish".
+3. Run this command again`
+
+		finishAndThroughOne = `upgrade to 0.16.0 first
+1. Run "skein swarm upgrade --finish".
+2. Run "skein upgrade" with the directory or URL of 0.16.0.
+3. Run "skein swarm upgrade --finish".
+4. Run this command again`
+
+		throughTwo = `upgrade to 0.15.0 and then to 0.16.0 first
+1. With the skein client of 0.15.0, run "skein upgrade" with that release's directory or URL.
+2. Run "skein swarm upgrade --finish".
+3. Run "skein upgrade" with the directory or URL of 0.16.0.
+4. Run "skein swarm upgrade --finish".
+5. Run this command again`
+	)
+	current, previous := releaseOf("1.0.0", api.FeatureLevel), releaseOf(api.PreviousRelease, api.MinLevel)
+	ofPrevious := Levels{Level: api.MinLevel, Known: api.MinLevel}
+
 	for _, c := range []struct {
 		name    string
 		release *Release
 		levels  Levels
 		advice  string
 	}{
-		{"the previous release", current, Levels{Level: api.MinLevel, Known: api.MinLevel}, ""},
+		{"the previous release", current, ofPrevious, ""},
 		{"an upgrade that is finished", current, Levels{Level: api.FeatureLevel, Known: api.FeatureLevel}, ""},
-		{"the release before that", current, Levels{Level: api.MinLevel - 1, Known: api.MinLevel - 1}, throughPrevious},
-		{"the first release", current, Levels{}, throughPrevious},
-		{"managers that know the level", current, Levels{Level: 9, Known: api.MinLevel}, finishOnly},
-		{"managers that know a higher level, but not enough", current, Levels{Level: 9, Known: 11}, throughPrevious},
-		{"0.15.0 takes any cluster", releaseOf("0.15.0", 13), Levels{}, ""},
-		{"a later release", releaseOf("2.0.0", api.FeatureLevel+1), Levels{Level: api.MinLevel, Known: api.MinLevel}, "the minor release before 2.0.0"},
+		{"managers that know the level", current, Levels{Level: 13, Known: api.MinLevel}, finishOnly},
+		{"0.14.0 or 0.15.0", current, Levels{Level: 13, Known: 13}, throughOne},
+		{"an upgrade to 0.15.0 that is not finished", current, Levels{Level: 9, Known: 13}, finishAndThroughOne},
+		{"0.13.0", current, Levels{Level: 12, Known: 12}, throughTwo},
+		{"an upgrade to 0.12.0 that is not finished", current, Levels{Level: 9, Known: 11}, throughTwo},
+		{"the first release", current, Levels{}, throughTwo},
+		{"from 0.15.0 to 0.16.0", previous, Levels{Level: 13, Known: 13}, ""},
+		{"from 0.13.0 to 0.16.0", previous, Levels{Level: 12, Known: 12}, "upgrade to 0.15.0 first\n1. With the skein client of 0.15.0"},
+		{"a later release", releaseOf("2.0.0", api.FeatureLevel+2), ofPrevious, "to 0.17.0 and then to the release of feature level 16 first"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			err := c.release.RefuseSkip(c.levels)
@@ -49,20 +73,26 @@ func TestRefuseSkip(t *testing.T) {
 	}
 }
 
+func TestLevelsNameTheirReleases(t *testing.T) {
+	if got := releaseOfLevel(api.MinLevel); got != api.PreviousRelease {
+		t.Errorf("level %d is called %s, want %s", api.MinLevel, got, api.PreviousRelease)
+	}
+}
+
 func TestOldReleasesAreNotInstalled(t *testing.T) {
 	for _, c := range []struct {
 		name, version string
 		isRefused     bool
 	}{
 		{"the previous release", api.PreviousRelease, false},
-		{"the same level, but earlier", "0.14.0", true},
+		{"the release before that", "0.15.0", true},
 		{"lower, though later as text", "0.9.0", true},
 		{"the first releases", "0.1.0-dev", true},
 		{"a version of the user's own", "nightly", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			description := fmt.Appendf(nil, `{"Version": %q, "FeatureLevel": 13}`, c.version)
+			description := fmt.Appendf(nil, `{"Version": %q, "FeatureLevel": %d}`, c.version, api.MinLevel)
 			if err := os.WriteFile(filepath.Join(dir, manifest.Name), description, 0o600); err != nil {
 				t.Fatal(err)
 			}

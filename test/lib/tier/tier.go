@@ -124,7 +124,7 @@ var Suites = []Suite{
 	{Folder: "test/data", Test: "TestFromFeatureLevel9", Tier: Release, Needs: "postgresql cf4e8699 plugins"},
 	{Folder: "test/data", Test: "TestBoundFoldersFromFeatureLevel11", Tier: Release, Needs: "postgresql 0fe49299 plugins"},
 	{Folder: "test/data", Test: "TestHookKeepsItsPasswordThroughAnUpgrade", Tier: Release, Needs: "postgresql cf4e8699"},
-	{Folder: "test/data", Test: "TestStateOfRelease", Tier: Release, Needs: "last-release"},
+	{Folder: "test/data", Test: "TestStateOfRelease", Tier: Release, Needs: "last-release f8aeab2b"},
 	{Folder: "test/data", Test: "TestUpgradeByHand", Tier: Release, Needs: "cf4e8699"},
 	{Folder: "test/data", Test: "TestStackOfFeatureLevel9", Tier: Release, Needs: "postgresql cf4e8699"},
 	{Folder: "test/data", Test: "TestAppsFromBeforeTheirRecords", Tier: Release, Needs: "postgresql 76719064"},
