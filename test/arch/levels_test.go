@@ -53,7 +53,7 @@ func TestOldLevelsAreFound(t *testing.T) {
 
 // MinLevel is the level of the previous release only if each minor release has one new level.
 func TestEachMinorReleaseHasANewLevel(t *testing.T) {
-	const minorAheadOfLevel = 2 // 0.16.0 has level 14.
+	const minorAheadOfLevel = 2 // 0.17.0 has level 15.
 
 	source, err := os.ReadFile("../../cmd/skein/main.go")
 	if err != nil {
