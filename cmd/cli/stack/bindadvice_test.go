@@ -4,10 +4,16 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"skein/runtime/packed"
 )
 
 func TestAdviceOnBinds(t *testing.T) {
-	writeTree(t, map[string]string{"Caddyfile": "c", "app.db": "\x00", "big/photo": tooLarge, "www/a": "a"})
+	writeTree(t, map[string]string{"Caddyfile": "c", "app.db": "\x00", "big/photo": tooLarge, "www/a": "a", "huge/a": ""})
+	if err := os.Truncate("huge/a", packed.MaxBytes+1); err != nil {
+		t.Fatal(err)
+	}
+
 	for _, c := range []struct {
 		name, service string
 		says          []string
@@ -17,10 +23,11 @@ func TestAdviceOnBinds(t *testing.T) {
 		{"an absolute database", `image: a, volumes: ["PWD/app.db:/c"]`, []string{"!write ./"}},
 		{"a database", `image: a, volumes: [./app.db:/c]`, []string{"copy the file to the node first"}},
 		{"a small folder", `image: a, volumes: [./www:/c]`, []string{`"files"`, "!copy the file"}},
-		{"a large folder", `image: a, volumes: [./big:/c]`, []string{`!"files"`}},
+		{"a large folder", `image: a, volumes: [./big:/c]`, []string{`"files"`}},
+		{"a folder past the limit", `image: a, volumes: [./huge:/c]`, []string{`!"files"`}},
 		{"a missing file", `image: a, volumes: [./gone.conf:/c]`, []string{`!"files"`}},
 		{"the build context", `build: www, volumes: [./www:/c]`, []string{"drop the bind"}},
-		{"a large build context", `build: big, volumes: ["./big:/c:ro"]`, []string{"drop the bind", `!"files"`}},
+		{"a large build context", `build: huge, volumes: ["./huge:/c:ro"]`, []string{"drop the bind", `!"files"`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := readText(t, "services: {web: {%s}}", strings.ReplaceAll(c.service, "PWD", must(os.Getwd())))

@@ -55,7 +55,7 @@ func (s *Stack) staysOnNodes(source string) bool {
 	wasWritable := slices.ContainsFunc(mounts, func(m deployedMount) bool { return m.isWritable })
 	wasUnfilled := slices.Contains(s.unfilledBinds, path.Clean(s.projectPath(source)))
 	isLateReadOnly := len(s.bound[source].writable) == 0 && (wasWritable || wasUnfilled)
-	return !isLateReadOnly || !s.packsLargeBinds
+	return !isLateReadOnly
 }
 
 // seeds returns the names of the files that the node copies into the mount.

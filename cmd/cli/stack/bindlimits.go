@@ -70,13 +70,9 @@ func (s *Stack) dockerfileStep(source string, use bindUse) string {
 	return fmt.Sprintf(`%sreplace "image" with "build: ." and write a Dockerfile with the lines "FROM %s" and %s`, move, image, line)
 }
 
-// refuseOutgrownFolders stops a deploy after which tasks would still have the files of an earlier one, where the gate does not: in a
-// preview, and in a cluster whose nodes cannot be asked yet. There, an owner must still be able to deploy on the server.
-func (d *Deployment) refuseOutgrownFolders(binds []project.Bind, asksNodes bool) error {
-	if len(d.stack.oversized) == 0 {
-		return nil
-	}
-	if d.Preview == nil && (asksNodes || strings.HasPrefix(d.DaemonHost(), "unix://")) {
+// refuseOutgrownFolders stops a preview whose tasks would still have the files of an earlier deploy. The gate judges all other stacks.
+func (d *Deployment) refuseOutgrownFolders(binds []project.Bind) error {
+	if d.Preview == nil {
 		return nil
 	}
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/client"
 
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
@@ -32,28 +31,17 @@ func deployedWeb(source, target string, secrets ...string) map[string]swarm.Serv
 	return map[string]swarm.Service{"shop_web": {Spec: swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: spec}}}}
 }
 
-// daemonAt is a client that only knows its host.
-type daemonAt struct {
-	client.APIClient
-	host string
-}
-
-func (d daemonAt) DaemonHost() string { return d.host }
-
-func TestAnOutgrownFolderWhereTheGateCannotJudge(t *testing.T) {
-	const local, remote = "unix:///skein.sock", "tcp://server:2376"
+func TestAnOutgrownFolderOfAPreview(t *testing.T) {
 	for _, c := range []struct {
-		name, host, more                           string
-		asksNodes, isPreview, untracked, neverSent bool
-		refused                                    bool
+		name, more                    string
+		isGated, untracked, neverSent bool
+		refused                       bool
 	}{
-		{name: "left to the gate", host: remote, asksNodes: true},
-		{name: "a preview", host: local, asksNodes: true, isPreview: true, refused: true},
-		{name: "an older cluster, on the server", host: local},
-		{name: "an older cluster, from a laptop", host: remote, refused: true},
-		{name: "grown by untracked files", host: remote, untracked: true},
-		{name: "never sent", host: remote, neverSent: true},
-		{name: "left to the node", host: remote, more: "x-skein: {binds: {./src: node}}"},
+		{name: "a preview", refused: true},
+		{name: "left to the gate", isGated: true},
+		{name: "grown by untracked files", untracked: true},
+		{name: "never sent", neverSent: true},
+		{name: "left to the node", more: "x-skein: {binds: {./src: node}}"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			writeTree(t, map[string]string{"src/code": "2", "src/big": tooLarge})
@@ -71,11 +59,11 @@ func TestAnOutgrownFolderWhereTheGateCannotJudge(t *testing.T) {
 			binds := s.readBinds()
 			s.addSeeds(t.Context(), binds)
 
-			d := &Deployment{stack: s, cluster: &cluster{APIClient: daemonAt{host: c.host}}}
-			if c.isPreview {
+			d := &Deployment{stack: s}
+			if !c.isGated {
 				d.Preview = &preview.Preview{}
 			}
-			if err := d.refuseOutgrownFolders(binds, c.asksNodes); (err != nil) != c.refused {
+			if err := d.refuseOutgrownFolders(binds); (err != nil) != c.refused {
 				t.Errorf("got %v, want a refusal: %v", err, c.refused)
 			}
 		})

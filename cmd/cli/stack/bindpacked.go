@@ -37,7 +37,7 @@ func (s *Stack) examineLarge(b *project.Bind, skip skipFunc, cause error) {
 	bound, asked := s.bound[b.Source], b.Decided == project.BindFiles
 
 	// Somebody may fill a deployed path of the nodes by other means. The leader would keep it too, so nothing is read or sent in vain.
-	if !s.packsLargeBinds || !asked && s.staysOnNodes(b.Source) {
+	if !asked && s.staysOnNodes(b.Source) {
 		b.Why = cause.Error()
 		return
 	}

@@ -24,7 +24,6 @@ func TestWhatIsPacked(t *testing.T) {
 
 	for _, c := range []struct {
 		name, bind, more string
-		oldCluster       bool
 		onNodes          bool
 		wasWritable      bool
 		unfilled         []string
@@ -39,9 +38,7 @@ func TestWhatIsPacked(t *testing.T) {
 		{name: "past the limit", bind: "./huge:/www:ro", wantWhy: "more than 2 GiB"},
 		{name: "a link out of the folder", bind: "./out:/www:ro", wantWhy: "leads out"},
 		{name: "a small folder with a link to a folder", bind: "./linked:/www:ro", wantPacked: true},
-		{name: "that link at a lower feature level", bind: "./linked:/www:ro", oldCluster: true, wantWhy: "latest is a link to a folder"},
 		{name: "a link to nothing", bind: "./dangling:/www:ro", wantWhy: "Remove the link"},
-		{name: "a lower feature level", bind: "./site:/www:ro", oldCluster: true, wantWhy: "500 KiB"},
 		{name: "a deployed path of the nodes", bind: "./site:/www:ro", onNodes: true, wantWhy: "500 KiB"},
 		{name: "that path gains :ro", bind: "./site:/www:ro", onNodes: true, wasWritable: true, wantPacked: true},
 		{name: "that path had no files", bind: "./site:/www:ro", onNodes: true, unfilled: []string{"site"}, wantPacked: true},
@@ -49,7 +46,6 @@ func TestWhatIsPacked(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := readText(t, "services: {web: {image: a, volumes: [%q]}}\n%s", c.bind, c.more)
-			s.packsLargeBinds = !c.oldCluster
 			s.unfilledBinds = c.unfilled
 			if c.onNodes {
 				container := &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeBind, Source: "/ci/site", Target: "/www", ReadOnly: !c.wasWritable}}}

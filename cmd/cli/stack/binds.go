@@ -238,7 +238,6 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 		}
 	}
 	s.before = d.deployed(d.Name)
-	s.packsLargeBinds = source.app.TakesDetails
 	s.unfilledBinds = source.app.UnfilledBinds
 	s.findBoundCredentials()
 	binds := s.readBinds()
@@ -249,7 +248,7 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 		s.addSeeds(ctx, binds)
 		s.localFiles = s.sampleBinds(binds)
 	}
-	if err := d.refuseOutgrownFolders(binds, source.app.TakesDetails); err != nil {
+	if err := d.refuseOutgrownFolders(binds); err != nil {
 		return err
 	}
 	s.adviseOnBinds(binds)

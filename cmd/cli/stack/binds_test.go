@@ -62,9 +62,9 @@ func TestWhatTravels(t *testing.T) {
 		{"./app.db:/app.db", "", "./app.db: it has no :ro"},
 		{"./acme.json:/a", "", "./acme.json: it has no :ro"},
 		{"./pg:/data:ro", "  b: {image: b, profiles: [x], volumes: [./pg/base:/b]}", "./pg: a service may write to ./pg/base"},
-		{"./big:/big:ro", "", "./big: " + must(filepath.Abs("big")) + " has 500 KiB"},
+		{"./big:/big:ro", "", "./big: packed;"},
 		{"./many:/m:ro", "", "./many: [0 600 ]"},
-		{"./many:/m:ro, ./acme.json:/a:ro", "", "./acme.json: [ 644 ];./many: with it service a has more than 50 files"},
+		{"./many:/m:ro, ./acme.json:/a:ro", "", "./acme.json: [ 644 ];./many: packed;"},
 		{"./out:/out:ro", "", "./out: the link"},
 		{must(filepath.Abs("nginx.conf")) + ":/n:ro", "", "./nginx.conf: its path is absolute"},
 		{"/var/run/docker.sock:/var/run/docker.sock, /etc/localtime:/etc/localtime:ro", "", "nothing"},
@@ -82,6 +82,9 @@ func TestWhatTravels(t *testing.T) {
 			got += b.Path + ":"
 			for _, f := range b.Files {
 				got += fmt.Sprintf(" [%s %o %s]", f.Name, f.Mode, f.Content)
+			}
+			if b.Packed != nil {
+				got += " packed"
 			}
 			if b.Data {
 				got += " data:"

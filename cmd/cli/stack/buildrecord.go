@@ -15,7 +15,7 @@ import (
 
 // describeBuilds notes the names and inputs of the builds. It comes after recordValues, which finds the variables of the shell.
 func (d *Deployment) describeBuilds(source *Source) {
-	if d.stack.source == nil || !source.app.TakesDetails {
+	if d.stack.source == nil {
 		return
 	}
 

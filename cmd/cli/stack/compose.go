@@ -205,7 +205,7 @@ func (s *Source) convert(name string, p *types.Project) *Stack {
 	stack := s.newStack(name)
 	for key, service := range sorted(p.Services) {
 		if service.Provider == nil {
-			stack.Services[key] = (&converter{stack: stack, project: p, ServiceConfig: service, takesPublic: s.app.TakesDetails}).spec()
+			stack.Services[key] = (&converter{stack: stack, project: p, ServiceConfig: service}).spec()
 		}
 	}
 	for key, service := range sorted(p.DisabledServices) {

@@ -122,7 +122,7 @@ func labelValue(value any) string {
 	return fmt.Sprint(value)
 }
 
-// preferStartFirst keeps a routed service answering while it is updated, also with "stack deploy" and with a leader of 0.15.0.
+// preferStartFirst keeps a routed service answering while it is updated, also with "stack deploy".
 // For the services that it leaves without an order, the planner of "skein deploy" chooses: only that knows which binds are uploaded.
 func preferStartFirst(spec *swarm.ServiceSpec) {
 	writes := func(m mount.Mount) bool { return !m.ReadOnly && m.Source != "" }

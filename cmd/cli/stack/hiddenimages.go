@@ -51,7 +51,7 @@ func (d *Deployment) judgeHiddenImages(ctx context.Context, app *appRecord) {
 		}
 	}
 
-	if d.stack.source != nil && app.TakesDetails && len(allowed) > 0 {
+	if d.stack.source != nil && len(allowed) > 0 {
 		d.stack.source.HiddenImages = allowed
 	}
 }

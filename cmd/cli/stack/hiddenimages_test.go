@@ -66,7 +66,7 @@ func TestHiddenImages(t *testing.T) {
 				t.Fatal(err)
 			}
 			d.stack.source = &project.Source{}
-			app := appRecord{Record: project.Record{TakesDetails: true}}
+			app := appRecord{}
 			app.deployedFrom.HiddenImages = map[string]string{"acme/app:latest": test.allowed}
 
 			d.judgeHiddenImages(t.Context(), &app)

@@ -144,8 +144,8 @@ func (n *imageNamer) nameAll() {
 		}
 	}
 
-	// Older managers neither say what other stacks have, nor remember the choice.
-	if !n.source.app.TakesDetails {
+	// Only the record says what other stacks have, and remembers the choice.
+	if !n.source.app.takesSource {
 		return
 	}
 	for key, service := range sorted(n.builders) {

@@ -55,7 +55,6 @@ func TestOwnImages(t *testing.T) {
 		folder         string // the project's name, if the file has none; otherwise it says "name: shop"
 		noBuild        bool
 		isPreview      bool
-		isOldCluster   bool
 		isDeployer     bool
 		runs           string // the deployed image of web
 		remembered     names
@@ -67,10 +66,8 @@ func TestOwnImages(t *testing.T) {
 		{name: "the project's own name never yields", stack: "shop", services: written, othersBuild: "shop-app", want: "web=shop-app worker=shop-app:latest"},
 		{name: "a default name", services: implicit, want: "web=staging-web worker=staging-web"},
 		{name: "a default name without builds", services: implicit, noBuild: true, want: "web=staging-web worker=staging-web"},
-		{name: "a default name in an old cluster", services: implicit, isOldCluster: true, want: "web=staging-web worker=staging-web"},
 		{name: "another tag of a default name", services: "web: {build: .}, worker: {image: 'shop-web:1'}", want: "web=staging-web worker=shop-web:1"},
 		{name: "a written name", services: written, want: "web=staging-web worker=staging-web", wantRemembered: names{"shop-app": "staging-web"}},
-		{name: "a written name in an old cluster", services: written, isOldCluster: true, want: "web=shop-app worker=shop-app:latest"},
 		{name: "a name after the stack", stack: "shop", folder: "repo", services: written, othersBuild: "shop-app", want: "web=shop-app worker=shop-app:latest"},
 		{name: "a name after a longer project", stack: "shop", folder: "shop-app", services: written, want: "web=shop-web worker=shop-web"},
 		{
@@ -140,7 +137,6 @@ func TestOwnImages(t *testing.T) {
 
 			source := must(Open(Input{Files: []string{"a.yml"}}))
 			source.useRecord(&project.Record{
-				TakesDetails: !test.isOldCluster,
 				Source:       &project.Source{Inputs: project.Inputs{Project: test.folder}, Repositories: test.remembered},
 				OthersImages: project.OthersImages{Repositories: strings.Fields(test.othersBuild), Partial: test.isDeployer},
 			})

@@ -56,7 +56,7 @@ func (c *converter) addPorts(spec *swarm.ServiceSpec) {
 			addrs[key] = slices.DeleteFunc(addrs[key], isAllAddresses)
 		}
 	}
-	hostaddr.Set(spec, addrs, c.takesPublic)
+	hostaddr.Set(spec, addrs, true)
 }
 
 func isAllAddresses(a netip.Addr) bool { return !a.IsValid() }
@@ -106,7 +106,7 @@ func (s *Source) addDockerAddresses(stack *Stack, files []docker.ConfigFile) {
 				addrs[key] = slices.DeleteFunc(list, isAllAddresses)
 			}
 		}
-		hostaddr.Set(spec, addrs, s.app.TakesDetails)
+		hostaddr.Set(spec, addrs, true)
 		for _, key := range hostaddr.Unused(spec) {
 			if addrs[key] != nil { // a later file has replaced the port
 				delete(spec.Labels, key)

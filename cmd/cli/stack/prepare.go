@@ -186,7 +186,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	builds := d.stack.orderBuilds()
 	fmt.Fprint(notices, stackfile.Format(d.shownOf(slices.Concat(d.stack.warnings, d.stack.missingValues))))
 	d.addAliasNotices()
-	d.recordRemarks(source.app.Record)
+	d.recordRemarks()
 	if d.ImagesFrom != "" {
 		return d.takeImages()
 	}

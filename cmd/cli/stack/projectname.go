@@ -33,7 +33,7 @@ func (s *Source) writtenProject() string {
 func (s *Source) otherProjectRisks(stack string) []project.Risk {
 	deployed := s.app.deployedFrom
 	areFilesGone := deployed.Outdated || s.app.Purged
-	if s.isText() || areFilesGone || !s.app.TakesDetails {
+	if s.isText() || areFilesGone {
 		return nil
 	}
 

@@ -28,7 +28,6 @@ func TestTheFilesOfAnotherProject(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			var source Source
-			source.app.TakesDetails = true
 			source.app.Purged = test.isPurged
 			for _, name := range test.before {
 				source.app.deployedFrom.Files = append(source.app.deployedFrom.Files, project.SourceFile{Text: "name: " + name})

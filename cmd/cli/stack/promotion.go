@@ -14,7 +14,6 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
@@ -28,9 +27,6 @@ const standIn = "promoted"
 func (d *Deployment) fetchRelease(source *Source) error {
 	if d.ImagesFrom == "" {
 		return nil
-	}
-	if !source.app.TakesDetails {
-		return fmt.Errorf("--images-from needs the cluster's feature level %d: upgrade all managers first", api.LevelSafeDefaults)
 	}
 
 	release, err := d.Release()

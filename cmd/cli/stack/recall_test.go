@@ -27,7 +27,6 @@ func (tm *team) deployStep(s step) string {
 	source.in.Reader = readerCompose
 	source.typed.Reader = readerCompose
 
-	tm.record.TakesDetails = true
 	options := Options{Name: "app", ResolveImage: "never", Build: BuildNone, Record: func() (*project.Record, error) { return &tm.record, nil }}
 	if err := source.Recall(&options); err != nil {
 		return err.Error()
@@ -153,7 +152,7 @@ func TestARecordedPathStaysInTheProject(t *testing.T) {
 func TestTheWebUIKeepsWhatAStackRemembers(t *testing.T) {
 	tm := newTeam(t)
 	inputs := project.Inputs{Project: "shop", Files: []string{"a.yml"}, EnvFiles: []string{"prod.env"}, ReadEnvFiles: []string{"prod.env"}}
-	tm.record = project.Record{TakesDetails: true, Source: &project.Source{Inputs: inputs}}
+	tm.record = project.Record{Source: &project.Source{Inputs: inputs}}
 
 	tm.deployFrom(checkout{webUI: true}, webWith("user: edited"))
 	if got := tm.record.Source.Inputs; asJSON(got) != asJSON(inputs) {

@@ -229,11 +229,9 @@ func (s *Source) describe(stack *Stack) project.Source {
 		}
 	}
 	s.describeEnvFiles(stack, &source)
-	if s.app.TakesDetails {
-		source.Repositories = stack.repositories
-		source.Commit = s.commit(stack)
-		source.Inputs.Project = s.projectName()
-	}
+	source.Repositories = stack.repositories
+	source.Commit = s.commit(stack)
+	source.Inputs.Project = s.projectName()
 	return source
 }
 

@@ -22,7 +22,7 @@ type envFileUse struct {
 
 // recordInputs comes after recordValues. It returns what the gate must know.
 func (s *Source) recordInputs(ctx context.Context, stack *Stack, isNameImplied bool) (newly project.NewEnvFiles) {
-	if stack.source == nil || !s.app.TakesDetails {
+	if stack.source == nil {
 		return newly
 	}
 	inputs := &stack.source.Inputs

@@ -60,6 +60,7 @@ func TestACheckoutWithoutEnvChangesNothing(t *testing.T) {
 				// Without a record, nothing says where a value came from. The first deploy records the keys of an env_file.
 				isRoutine := hasRecord || i > 0 && strings.Contains(file, "env_file")
 				got, said := tm.deploy("a.yml", file)
+				tm.record.Source.Remarks = nil // Or the next deploy would not repeat a warning.
 				if got != want || strings.Contains(said, "deployed value") == isRoutine {
 					t.Errorf("%s, record %v: said %q\ngot  %s\nwant %s", file, hasRecord, said, got, want)
 				}

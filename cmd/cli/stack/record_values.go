@@ -46,7 +46,7 @@ func (s *Source) recordValues(stack *Stack) {
 	source.Overridden = slices.Compact(source.Overridden)
 
 	// Those who may read a preview must learn nothing about the values in the folder that it does not use.
-	if s.app.TakesDetails && s.preview == nil {
+	if s.preview == nil {
 		s.recordIgnored(source)
 		s.recordShadowed(source)
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"skein/cmd/cli/stackfile"
-	"skein/manager/api/project"
 )
 
 // This file keeps a deploy from repeating what the last one has said about the files. It compares the remarks and not the files, because a
@@ -60,8 +59,8 @@ func (a *appRecord) deployedRemarks() []string {
 }
 
 // recordRemarks must come after the last remark.
-func (d *Deployment) recordRemarks(record project.Record) {
-	if d.stack.source != nil && record.TakesDetails {
+func (d *Deployment) recordRemarks() {
+	if d.stack.source != nil {
 		d.stack.source.Remarks = slices.Sorted(slices.Values(d.remarks))
 	}
 }

@@ -24,7 +24,7 @@ func (daemonWithNetwork) NetworkInspect(context.Context, string, client.NetworkI
 func prepareAfter(t *testing.T, c *cluster, deployed *project.Source, o Options) (*Deployment, string) {
 	t.Helper()
 
-	o.Record = func() (*project.Record, error) { return &project.Record{Source: deployed, TakesDetails: true}, nil }
+	o.Record = func() (*project.Record, error) { return &project.Record{Source: deployed}, nil }
 	d, _, terminal := prepared(t, c, o)
 
 	said := terminal.String()

@@ -63,12 +63,12 @@ func TestConvertedScalarsStay(t *testing.T) {
 			tm.deploy("a.yml", fileWith(`"`+test.converted+`"`))
 			tm.record.Source.Files[0].Text = fileWith(test.typed)
 			tm.record.Source.Uses[0].Text = []string{test.recorded}
+			tm.record.Source.Inputs.Project = ""
 
 			for range 3 {
 				if test.removed {
 					tm.cluster.services = nil
 				}
-				tm.record.TakesDetails = true
 				inDir(t, "a.yml", fileWith(test.typed))
 				source := must(Open(Input{Files: []string{"a.yml"}}))
 				source.useRecord(&tm.record)

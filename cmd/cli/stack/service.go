@@ -25,8 +25,6 @@ type converter struct {
 	stack   *Stack
 	project *types.Project
 	flags   []string // options of docker run, for what a spec has no field for
-
-	takesPublic bool // see hostaddr.Set
 }
 
 func (c *converter) ignore(advice string, path ...string) {

@@ -74,9 +74,8 @@ type binding struct {
 	before    map[string]swarm.Service // the deployed services, by name
 	oversized map[string][]string      // the tracked files of the writable folders that are past the limits
 
-	packsLargeBinds bool         // the cluster takes images in the place of binds
-	unfilledBinds   []string     // see project.Record
-	packed          []packedPath // see UploadPacked
+	unfilledBinds []string     // see project.Record
+	packed        []packedPath // see UploadPacked
 }
 
 // Network is one that a service of the stack is on.

@@ -70,7 +70,7 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 	for _, spec := range sorted(d.stack.Services) {
 		tm.cluster.services = append(tm.cluster.services, swarm.Service{Spec: *spec})
 	}
-	tm.record = project.Record{Source: d.stack.source, Variables: tm.record.Variables, TakesDetails: tm.record.TakesDetails}
+	tm.record = project.Record{Source: d.stack.source, Variables: tm.record.Variables}
 	return asJSON(tm.cluster.services), out.String(), d.stack.risks, nil
 }
 
@@ -86,8 +86,6 @@ func purgeStack(tm *team) {
 	tm.record.Purged = true
 	tm.cluster.services = nil
 }
-
-func takeDetails(tm *team) { tm.record.TakesDetails = true }
 
 func forgetFiles(tm *team) { tm.record.Source = nil }
 
@@ -115,8 +113,8 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		committed = valueDeploy{dotEnv: "TOKEN=change-me", inGit: true}
 		realInCI  = valueDeploy{dotEnv: "TOKEN=change-me", inGit: true, shell: "TOKEN=live-1"}
 		withMode  = webWith(`environment: {MODE: "${MODE:-dev}"}`)
-		prodMode  = valueDeploy{dotEnv: "MODE=prod", before: takeDetails}
-		maintMode = valueDeploy{dotEnv: "MODE=prod", shell: "MODE=maint", before: takeDetails}
+		prodMode  = valueDeploy{dotEnv: "MODE=prod"}
+		maintMode = valueDeploy{dotEnv: "MODE=prod", shell: "MODE=maint"}
 		settings  = "MAX_TOKENS=100\nSORT_KEY=name\nPARTITION_KEY=id\nCACHE_KEY=v1\nPUBLIC_KEY=MFkw+13x\nSTRIPE_PUBLISHABLE_KEY=pk_live_51x"
 	)
 
@@ -144,7 +142,8 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 
 		{name: "the shell's value is required again", file: required, deploys: deploys{fromShell, {}}, failure: "TOKEN"},
 		{name: "DEBUG=1", file: withDefault, deploys: deploys{laptop, {dotEnv: laptop.dotEnv, shell: "DEBUG=1"}}, has: "DEBUG=1"},
-		{name: "after DEBUG=1", file: withDefault, deploys: deploys{laptop, {shell: "DEBUG=1"}, {}}, has: "DEBUG=no"},
+		{name: "after DEBUG=1", file: withDefault, deploys: deploys{{dotEnv: "TOKEN=live-1"}, {shell: "DEBUG=1"}, {}}, has: "DEBUG=no"},
+		{name: "after DEBUG=1 over an env file", file: withDefault, deploys: deploys{laptop, {shell: "DEBUG=1"}, {}}, has: "DEBUG=sql"},
 		{name: "a deleted setting", file: withDefault, deploys: deploys{laptop, {dotEnv: "TOKEN=live-1"}}, has: "DEBUG=no"},
 		{name: "a deleted setting of an env_file", file: envFile, deploys: deploys{withAppEnv, {appEnv: "TOKEN=live-1"}}, has: "!DEBUG"},
 		{name: "a deleted setting beside a password", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1\nDB=other"}, {dotEnv: "WORD=live-1"}}, has: "@db/shop"},
@@ -182,10 +181,10 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		{name: "CI twice after an override", file: withMode, deploys: deploys{maintMode, {}, {}}, has: "MODE=prod", isRoutine: true},
 		{name: "CI after its own overrides", file: withMode, deploys: deploys{prodMode, {shell: "MODE=a"}, {shell: "MODE=b"}, {}}, has: "MODE=prod"},
 		{name: "a deleted line after an override", file: withMode, deploys: deploys{maintMode, {dotEnv: "\n"}}, has: "MODE=dev"},
-		{name: "CI after an overridden tag", file: tagged, deploys: deploys{{dotEnv: "TAG=dev", shell: "TAG=2", before: takeDetails}, {}}, has: "app:2"},
+		{name: "CI after an overridden tag", file: tagged, deploys: deploys{{dotEnv: "TAG=dev", shell: "TAG=2"}, {}}, has: "app:2"},
 		{
 			name: "CI after an overridden placeholder", file: withDefault, atStake: "TOKEN",
-			deploys: deploys{{dotEnv: "TOKEN=todo", shell: "TOKEN=live-1", before: takeDetails}, {}},
+			deploys: deploys{{dotEnv: "TOKEN=todo", shell: "TOKEN=live-1"}, {}},
 		},
 
 		{name: "blank in the shell", file: plain, deploys: deploys{laptop, {shell: "TOKEN=", dotEnv: laptop.dotEnv}}, atStake: "TOKEN"},
@@ -265,7 +264,6 @@ func TestWhenAnIgnoredValueIsNews(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			tm := newTeam(t)
-			takeDetails(tm)
 			for _, step := range append([]valueDeploy{laptop}, test.deploys...) {
 				step.stored = test.stored + "=live-1"
 				if _, _, _, err := tm.deployValues(step, webWith(`env_file: app.env, environment: [TOKEN]`), ""); err != nil {
