@@ -89,7 +89,7 @@ function withRights(view) {
   const awaited = awaitedRights();
   if (awaited.some(entry => !entry.error)) return h('p.empty.loading', 'Loading…');
 
-  const problem = awaited[0]?.error.message ?? (me().lacksRights && 'the manager is older than this web UI');
+  const problem = awaited[0]?.error.message;
   return [problem && note('warn', `Your rights are not known, so no changes are offered: ${problem}`), view];
 }
 

@@ -123,8 +123,6 @@ export function me() {
     known: hasNoUsers || Boolean(who.data),
     name: who.data?.Name,
     cluster: Boolean(info?.Swarm?.ControlAvailable || who.data),
-    // A manager of 0.15.0 does not say what a user may do.
-    lacksRights: !admin && !who.data?.Rights,
     deploysAny: admin || Boolean(who.data?.Rights?.Deploy),
     mayPreview: (/** @type {string} */ stack) => may(stack, rights => rights.Preview),
     mayDeploy: (/** @type {string} */ stack) => may(stack, rights => rights.Deploy),

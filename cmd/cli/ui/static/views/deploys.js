@@ -74,7 +74,6 @@ export function canRollBack(stack, revision) {
   /** @type {{data?: project.Stack}} */
   const {data} = read(`${stackPath(stack)}?rollback=true`);
   if (!data || data.Stopped) return false;
-  if (!data.Rollback) return true; // A leader of 0.15.0 does not say, and refuses what it cannot do.
   return revision ? Boolean(data.Rollback.Good?.includes(revision)) : data.Rollback.Default > 0;
 }
 

@@ -55,7 +55,6 @@ export function changes(list) {
 const severities = {
   refuses: {tone: 'bad', label: 'Refused: '},
   exposes: {tone: 'bad', label: 'Exposed: '},
-  breaks: {tone: 'warn'}, // From a manager of 0.15.0.
   warning: {tone: 'warn'},
   note: {tone: 'busy'},
 };
