@@ -87,7 +87,6 @@ type cluster struct {
 	mu      sync.Mutex
 	reports map[string]func() report // by node id
 	unread  []Finding
-	logged  []api.Task // those whose logs were read
 }
 
 func newCluster(ctx context.Context, src Source) *cluster {
@@ -177,7 +176,7 @@ func (c *cluster) ref(n swarm.Node) string {
 	return name
 }
 
-// logs returns the last lines of a task, if they can be had.
+// logs returns the last lines of a task, if they can be had. The manager hides credentials in them.
 func (c *cluster) logs(t api.Task, query string) []string {
 	ctx, cancel := context.WithTimeout(c.ctx, extraWait)
 	defer cancel()
@@ -186,9 +185,6 @@ func (c *cluster) logs(t api.Task, query string) []string {
 		return nil
 	}
 	defer body.Close()
-	c.mu.Lock()
-	c.logged = append(c.logged, t)
-	c.mu.Unlock()
 	var text strings.Builder
 	if in := io.LimitReader(body, maxLogs); orZero(t.Spec.ContainerSpec).TTY {
 		_, _ = io.Copy(&text, in)

@@ -36,7 +36,6 @@ func Doctor(ctx context.Context, src Source, offline, bundle bool) (result check
 	e := &examination{cluster: newCluster(ctx, src)}
 	found := e.examine(offline)
 	result.Findings = problemsFirst(append(found, e.unread...))
-	e.hideInLogs(result.Findings)
 	if bundle {
 		result.Bundle, err = json.Marshal(e.bundle(result.Findings))
 	}

@@ -5,7 +5,6 @@ package diagnose
 import (
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 )
 
@@ -14,8 +13,7 @@ func (e *examination) checkPublicPorts() []Finding { return each(e.services, che
 func checkPublicPortsOf(s swarm.Service) (found []Finding) {
 	for _, port := range hostaddr.Undecided(&s.Spec) {
 		fix := run("skein service update --label-add {} {}", hostaddr.Key(port.PortConfig)+"="+hostaddr.Loopback, s.Spec.Name).
-			WithNote("That closes it, and restarts nothing. To keep it public, give the label the value %s instead, which needs feature level %d.",
-				hostaddr.Public, api.LevelSafeDefaults)
+			WithNote("That closes it, and restarts nothing. To keep it public, give the label the value %s instead.", hostaddr.Public)
 		if s.Spec.Labels[stackLabel] != "" {
 			fix = fix.WithNote(`Write the same address before the port in the Compose file, as in "%s", or a deploy may open it again.`,
 				hostaddr.InFile(hostaddr.Loopback, port.PortConfig))

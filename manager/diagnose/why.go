@@ -55,7 +55,6 @@ func Why(ctx context.Context, src Source, ways *Ways, name string) (checkup.Answ
 		a, err := k.why(ref)
 		if err == nil {
 			a.Kind, a.Findings = k.kind, problemsFirst(append(a.Findings, c.unread...))
-			c.hideInLogs(a.Findings)
 			a.DownNodes = c.summarizeDownNodes(a.Findings)
 			return a, ctx.Err()
 		}

@@ -1,16 +1,17 @@
 package diagnose
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
+	"skein/manager/api/logfollow"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/api/specfields"
@@ -101,26 +102,24 @@ func TestWhyRepeatsTheHealthOfStatus(t *testing.T) {
 	}
 }
 
-func TestWhyHidesValuesInLogs(t *testing.T) {
-	for name, c := range map[string]struct {
-		record   any
-		hidesFox bool
-	}{
-		"set by hand":        {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quick-fox7"}}}, true},
-		"from the folder":    {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quick-fox7", Origin: project.OriginFolder}}}, true},
-		"the record refused": {errdefs.ErrPermissionDenied, false},
-	} {
-		w := newWorld()
-		container := w.web.Spec.TaskTemplate.ContainerSpec
-		container.TTY = true // Its log is plain text.
-		container.Labels = map[string]string{stackLabel: "shop"}
-		container.Env = []string{"DB_PASSWORD=yellowtulip"}
-		w.paths["/skein/stacks/shop/record"] = c.record
-		w.paths["/tasks/t0/logs"] = "giving up on yellowtulip and quick-fox7\n"
-		got := w.whyAfterACrash(t)
-		if !strings.Contains(got, "giving up") || strings.Contains(got, "yellowtulip") || strings.Contains(got, "quick-fox7") == c.hidesFox {
-			t.Errorf("%s: %s", name, got)
+func TestWhyHasTheManagerHideValuesInLogs(t *testing.T) {
+	w := newWorld()
+	w.web.Spec.TaskTemplate.ContainerSpec.TTY = true // Its log is plain text.
+	w.tasks = nil
+	w.crash(time.Second)
+
+	w.paths["/tasks/t0/logs"] = "giving up on yellowtulip\n"
+	manager := func(ctx context.Context, path string) (io.ReadCloser, error) {
+		if strings.HasPrefix(path, "/tasks/t0/logs?") && strings.Contains(path, logfollow.HideQuery+"=1") {
+			return io.NopCloser(strings.NewReader("giving up on <hidden>\n")), nil
 		}
+		return w.get(ctx, path)
+	}
+
+	answer, err := Why(t.Context(), manager, nil, "web")
+
+	if got := fmt.Sprint(answer); err != nil || !strings.Contains(got, "giving up") || strings.Contains(got, "yellowtulip") {
+		t.Errorf("got %s, %v", got, err)
 	}
 }
 
