@@ -3222,7 +3222,7 @@ components:
             - "null"
         Packed:
           $ref: '#/components/schemas/project.Packed'
-          description: Packed takes the place of Files that are too large. It needs Record.TakesDetails.
+          description: Packed takes the place of Files that are too large.
         Path:
           description: from the project's directory, such as ./conf
           type: string
@@ -3891,9 +3891,6 @@ components:
         Source:
           $ref: '#/components/schemas/project.Source'
           description: Source becomes part of the stack's Record.
-        StrictBinds:
-          description: FormerStrictBinds has no effect. A client of 0.15.0 sends it with --strict, and an unknown field would be refused.
-          type: boolean
         Supersede:
           description: Supersede ends a deploy in progress instead of being refused.
           type: boolean
@@ -3967,13 +3964,7 @@ components:
         Stack:
           type: string
         TakesDetails:
-          description: 'TakesDetails: all managers know Source.Remarks, Inputs and Commit. Earlier ones refuse a project that has them.'
-          type: boolean
-        TakesOrigins:
-          description: These are always true. Clients of 0.15.0 ask for both.
-          type: boolean
-        TakesServices:
-          description: These are always true. Clients of 0.15.0 ask for both.
+          description: TakesDetails is always true. Without it, a client of 0.16.0 leaves Source.Remarks, Inputs, Commit and more out of a project.
           type: boolean
         UnfilledBinds:
           description: UnfilledBinds has the paths of the project, such as "dist", that were deployed without files and still count as new binds.
@@ -4227,14 +4218,14 @@ components:
         HiddenImages:
           additionalProperties:
             type: string
-          description: HiddenImages has, by name, the digest of a registry's image to which a deploy was allowed to prefer the cluster's. It needs Record.TakesDetails.
+          description: HiddenImages has, by name, the digest of a registry's image to which a deploy was allowed to prefer the cluster's.
           type:
             - object
             - "null"
         Ignored:
           additionalProperties:
             type: string
-          description: Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment. Shadowed has the values of env files that the shell has overridden. Both are hidden like Values, and need Record.TakesDetails.
+          description: Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment. Shadowed has the values of env files that the shell has overridden. Both are hidden like Values.
           type:
             - object
             - "null"
@@ -4288,7 +4279,7 @@ components:
             - array
             - "null"
         Reported:
-          description: Reported names those of Overridden whose ignored values an earlier deploy had too. It is not stored, and needs Record.TakesDetails.
+          description: Reported names those of Overridden whose ignored values an earlier deploy had too. It is not stored.
           items:
             type: string
           type:
@@ -4297,14 +4288,14 @@ components:
         Repositories:
           additionalProperties:
             type: string
-          description: Repositories has, for each repository that the files build in, the one that this stack uses. It is empty for a stack that has its project's name, and needs Record.TakesDetails.
+          description: Repositories has, for each repository that the files build in, the one that this stack uses. It is empty for a stack that has its project's name.
           type:
             - object
             - "null"
         Shadowed:
           additionalProperties:
             type: string
-          description: Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment. Shadowed has the values of env files that the shell has overridden. Both are hidden like Values, and need Record.TakesDetails.
+          description: Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment. Shadowed has the values of env files that the shell has overridden. Both are hidden like Values.
           type:
             - object
             - "null"
@@ -4356,7 +4347,7 @@ components:
             - "null"
         Rollback:
           $ref: '#/components/schemas/project.RollbackChoices'
-          description: Rollback is set if the query has `rollback=true`. A leader of 0.15.0 never sets it.
+          description: Rollback is set if the query has `rollback=true`.
         SecretsKept:
           description: SecretsKept names the secrets that were rotated in the cluster, if that removal would keep them.
           items:
@@ -4375,27 +4366,6 @@ components:
           type: string
         Stopped:
           $ref: '#/components/schemas/project.Stop'
-        TakesAddresses:
-          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-          type: boolean
-        TakesBatches:
-          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-          type: boolean
-        TakesBinds:
-          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-          type: boolean
-        TakesDefaultOrder:
-          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-          type: boolean
-        TakesMaskingHooks:
-          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-          type: boolean
-        TakesSeeds:
-          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-          type: boolean
-        TakesSource:
-          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-          type: boolean
       type: object
     project.Stop:
       description: Stop says that a stack is stopped.
@@ -5076,7 +5046,7 @@ components:
           description: buffer-uploads is on
           type: boolean
         ClosedOnOlderNodes:
-          description: ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist.
+          description: ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist, and a node that was held back since then starts with such a table from its journal.
           type: boolean
         Codes:
           additionalProperties:

@@ -3,7 +3,6 @@ package proxy
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -16,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/proxy/spool"
-	"skein/manager/api"
 	"skein/manager/api/route"
 )
 
@@ -144,11 +142,6 @@ func TestUploadThatIsNotStoredIsStreamed(t *testing.T) {
 			r.visit("POST /", fmt.Sprint("Content-Length: ", 100<<20))
 			r.visit("POST /", fmt.Sprint("Content-Length: ", 28<<20))
 			r.awaitReserved(spool.Usage{Disk: 128 << 20, Files: 2})
-		}},
-		{name: "a leader of 0.15.0", prepare: func(r *uploadRig) {
-			record, _ := json.Marshal(route.Service{Routes: route.Of(map[string]string{route.Label: "shop.test"})})
-			r.mesh.Services = r.mesh.Services.With("web", &api.ServiceEndpoint{ServiceId: "web", Name: "web", RoutesJson: record})
-			r.apply()
 		}},
 	}
 	for _, test := range tests {

@@ -50,7 +50,7 @@ func (x *exchange) bufferUpload(out *http.Request) error {
 	case x.body == nil || x.grpc:
 	case x.to.BufferUploads:
 		return x.bufferOrRefuse(out)
-	case x.to.service.BuffersByDefault && suitsBuffering(x.in, &x.to.Route):
+	case suitsBuffering(x.in, &x.to.Route):
 		if err := x.bufferByDefault(); err != nil {
 			return x.refuseUpload(err)
 		}

@@ -21,7 +21,7 @@ func (r *rig) echoing(id, text, proxies string) {
 	r.must(json.Unmarshal(r.mesh.Services.Get(id).RoutesJson, &record))
 	record.ClusterProxies, _ = route.ParseProxies(proxies)
 	for i := range record.Routes {
-		if sent := &record.Routes[i]; sent.Gated() && !sent.Maintenance { // as a leader of 0.15.0 sends it
+		if sent := &record.Routes[i]; sent.Gated() && !sent.Maintenance { // as in a journal that 0.15.0 has written
 			sent.Maintenance = true
 			sent.ClosedOnOlderNodes = true
 		}

@@ -107,7 +107,6 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 func (p *Proxy) takeReport() route.Report {
 	r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
 	r.Visited = p.certs.visited.take()
-	r.CountsArrivals = true
 	r.CutOff = p.cutOff()
 	r.Retiring = p.health.retiring.Load() || p.stale()
 	for id, s := range p.table.Load().services {

@@ -54,7 +54,9 @@ func connectToSink(b *testing.B, isBuffered bool) net.Conn {
 	b.Cleanup(task.Close)
 	port := uint32(task.Listener.Addr().(*net.TCPAddr).Port)
 
-	record, _ := json.Marshal(route.Service{Routes: route.Of(map[string]string{route.Label: "shop.test"}), BuffersByDefault: isBuffered})
+	routes := route.Of(map[string]string{route.Label: "shop.test"})
+	routes[0].StreamUploads = !isBuffered
+	record, _ := json.Marshal(route.Service{Routes: routes})
 	var mesh agent.Table
 	mesh.Services = mesh.Services.With("web", &api.ServiceEndpoint{ServiceId: "web", Name: "web", RoutesJson: record})
 	mesh.Endpoints = mesh.Endpoints.With("a", &api.TaskEndpoint{TaskId: "a", ServiceId: "web", Addr4: "127.0.0.1", State: stateReady, RoutePorts: []uint32{port}})

@@ -129,7 +129,7 @@ func (r *rig) service(id, text string, split *route.Split) {
 	}
 	routes, err := route.Parse(labels)
 	r.must(err)
-	b, _ := json.Marshal(route.Service{Routes: routes, Split: split, BuffersByDefault: true, Created: int64(r.mesh.Services.Len())})
+	b, _ := json.Marshal(route.Service{Routes: routes, Split: split, Created: int64(r.mesh.Services.Len())})
 	r.mesh.Services = r.mesh.Services.With(id, &api.ServiceEndpoint{ServiceId: id, Name: id, RoutesJson: b})
 	r.apply()
 }

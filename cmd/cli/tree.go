@@ -63,7 +63,7 @@ func extendServices(root *cobra.Command, d daemon.Client, docker *command.Docker
 	create, update := child(service, "create"), child(service, "update")
 	routes.AddFlags(create, update, docker)
 	routes.ChoosePorts(docker, create, update)
-	verbs.AddAddresses(d, create, update, docker)
+	verbs.AddAddresses(create, update, docker)
 	deploy.ExtendServiceCreate(d, docker, create)
 	deploy.ExtendServiceUpdate(d, docker, update)
 	deploy.ExtendServiceScale(d, docker, child(service, "scale"))

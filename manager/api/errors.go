@@ -58,7 +58,7 @@ func ToGRPC(err error) error {
 			break
 		}
 	}
-	why := cmp.Or(ReasonOf(err), reason.Reason{Code: reason.Other})                     // without any, 0.15.0 would read the text
+	why := cmp.Or(ReasonOf(err), reason.Reason{Code: reason.Other})
 	st, _ := status.New(code, err.Error()).WithDetails(wrapperspb.String(why.Encode())) // JSON is valid UTF-8, and the code is not OK
 	return st.Err()
 }

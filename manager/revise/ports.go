@@ -3,7 +3,6 @@ package revise
 import (
 	"cmp"
 
-	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/knownport"
 	"skein/manager/api/project"
@@ -12,7 +11,7 @@ import (
 // keepUnnamedAddresses gives a private port without a label the one in force. That is for "stack deploy" and Docker's client, whose
 // default is public. The plan of any other deploy has labelled all such ports.
 func keepUnnamedAddresses(r *revision, d *draft) {
-	if !r.decidesOnPorts(d) {
+	if d.have == nil {
 		return
 	}
 
@@ -32,7 +31,7 @@ func keepUnnamedAddresses(r *revision, d *draft) {
 
 // keepPortsClosed keeps a rollback from opening a private port that has been closed since, and from forgetting that one is public on purpose.
 func keepPortsClosed(r *revision, d *draft) {
-	if !r.decidesOnPorts(d) {
+	if d.have == nil {
 		return
 	}
 
@@ -52,11 +51,6 @@ func keepPortsClosed(r *revision, d *draft) {
 			r.say(project.Exposes, "port %s of %s is public again, as in the earlier version", port, d.Spec.Name)
 		}
 	}
-}
-
-// decidesOnPorts is false below the feature level at which a client can say that a port is to be public.
-func (r *revision) decidesOnPorts(d *draft) bool {
-	return d.have != nil && r.tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
 }
 
 // labelInForce returns the label that a port has now, or "". One with a new published number has the addresses of its container's port.

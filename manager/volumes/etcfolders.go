@@ -58,10 +58,10 @@ func (c *Catalog) unrecordedEtcUses(svc *store.Service) (uses []FolderUse) {
 	}
 
 	for _, t := range c.tx.TasksByService(svc.Id) {
-		// A node of 0.15.0 would report single files too, and never forget them.
-		level := min(c.tx.Cluster().GetFeatureLevel(), c.tx.Node(t.NodeID).GetFeatureLevel())
+		// The tasks of a node that is too old keep running, but it would report single files too, and never forget them.
+		isNodeCurrent := c.tx.Node(t.NodeID).GetFeatureLevel() >= api.MinLevel
 		newest, _ := c.tx.NewestTask(svc.Id, t.Slot, "")
-		if level < api.LevelSafeDefaults || t.State != api.TaskRunning || t.Desired != api.TaskRunning || newest.ID() != t.ID {
+		if !isNodeCurrent || t.State != api.TaskRunning || t.Desired != api.TaskRunning || newest.ID() != t.ID {
 			continue
 		}
 

@@ -1,7 +1,6 @@
 package volumes_test
 
 import (
-	"cmp"
 	"strings"
 	"testing"
 
@@ -39,7 +38,7 @@ func TestSingleReplicaWaitsForItsFolderBelowEtc(t *testing.T) {
 
 	for _, test := range []struct {
 		name     string
-		level    uint32
+		isTooOld bool // the node
 		replicas uint64
 		then     func(blog, *swarm.ServiceSpec)
 		slot     uint64
@@ -54,7 +53,7 @@ func TestSingleReplicaWaitsForItsFolderBelowEtc(t *testing.T) {
 		{name: "the first of further replicas", then: func(b blog, web *swarm.ServiceSpec) { b.scale(web, 2) }, wantNode: "a"},
 		{name: "a further replica", then: func(b blog, web *swarm.ServiceSpec) { b.scale(web, 2) }, slot: 2},
 		{name: "several replicas from the start", replicas: 2},
-		{name: "below the feature level", level: api.LevelSafeDefaults - 1},
+		{name: "its node is too old", isTooOld: true},
 		{name: "let go", then: letGo},
 		{name: "let go for a while", wantNode: "b", then: func(b blog, web *swarm.ServiceSpec) {
 			letGo(b, web)
@@ -73,10 +72,13 @@ func TestSingleReplicaWaitsForItsFolderBelowEtc(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			b := blog{emptyClusterAt(t, cmp.Or(test.level, api.FeatureLevel))}
+			b := blog{emptyCluster(t)}
 			web := blogService("web", etcFolder)
 			b.scale(web, max(test.replicas, 1))
 			b.run("web", "a")
+			if test.isTooOld {
+				b.holdAsTooOld("a")
+			}
 			b.recordEtcFolder()
 			if test.then != nil {
 				test.then(b, web)

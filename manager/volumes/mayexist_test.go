@@ -28,7 +28,7 @@ func TestMayExist(t *testing.T) {
 		{name: "its node is removed", ofB: reports{listing("data")}, then: "node-rm b"},
 		{name: "a local volume", ofB: reports{{NodeId: "b", Found: found("x", "1"), Untracked: &volumepb.Untracked{}}}, want: true, wantCopies: 1},
 		{name: "a node has yet to report", want: true},
-		{name: "a node has gone back to 0.15.0", ofB: reports{listing(), {NodeId: "b"}}, want: true},
+		{name: "a node can no longer list them all", ofB: reports{listing(), {NodeId: "b"}}, want: true},
 		{name: "no report since a recovery", ofB: reports{listing()}, then: "recover", want: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -12,6 +12,6 @@ type ProjectPaths struct {
 	// OnNodes has the path of each writable bind by its clean path in the project, such as "uploads", "." or "../shared".
 	// Those that older versions have deployed may lie in several directories.
 	OnNodes map[string]string
-	// Unfilled has the clean paths of the binds at which no client has had files yet, so that they still count as new. It needs feature level 14.
+	// Unfilled has the clean paths of the binds at which no client has had files yet, so that they still count as new.
 	Unfilled []string `json:",omitempty"`
 }

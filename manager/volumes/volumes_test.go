@@ -30,14 +30,12 @@ type cluster struct {
 	tasks uint32 // how many were placed
 }
 
-func emptyCluster(t *testing.T) *cluster { return emptyClusterAt(t, api.FeatureLevel) }
-
-func emptyClusterAt(t *testing.T, level uint32) *cluster {
+func emptyCluster(t *testing.T) *cluster {
 	s, log := storetest.New()
 	c := &cluster{T: t, store: s, now: time.Unix(1e9, 0)}
 	log.SetClock(func() time.Time { return c.now })
 	c.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-		Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: level,
+		Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.FeatureLevel,
 	}}})
 	c.play("join a a; join b b")
 	return c

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/swarm"
 
@@ -100,9 +99,6 @@ func (q *request) ownersOf(images ...string) (map[string]imageowner.Ownership, e
 		return nil, err
 	}
 	reply, err := q.Features.Read(q.ctx, &api.FeatureRequest{Route: imageowner.RouteLookUp, Body: body})
-	if errdefs.IsNotFound(api.FromGRPC(err)) {
-		return nil, nil // The leader is of 0.15.0, and keeps no owners.
-	}
 	if err != nil {
 		return nil, err
 	}

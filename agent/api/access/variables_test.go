@@ -18,7 +18,7 @@ func exposedValues(stack string) (*api.FeatureReply, error) {
 	case "older":
 		return nil, errdefs.ErrNotFound
 	}
-	return &api.FeatureReply{Json: []byte(`["open", "opensesame"]`)}, nil
+	return &api.FeatureReply{Json: []byte(`{"Confidential": ["open", "opensesame"]}`)}, nil
 }
 
 func TestWhoMayUseVariables(t *testing.T) {

@@ -65,8 +65,7 @@ func planTotals(p project.Plan) string {
 
 // printNotices notes what it has said, since the deploy's record repeats it.
 func (r *run) printNotices(notices []project.PlanNotice) {
-	// A manager of 0.15.0 has the severity "breaks".
-	headings := map[project.Severity]string{project.Exposes: "EXPOSED", "breaks": string(project.Warns)}
+	headings := map[project.Severity]string{project.Exposes: "EXPOSED"}
 	for _, n := range notices {
 		if !r.warned[n.Text] {
 			r.warn([]string{cmp.Or(headings[n.Severity], string(n.Severity)) + ": " + n.Text})

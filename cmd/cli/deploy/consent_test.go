@@ -8,9 +8,7 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
-	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/daemon/daemontest"
 	"skein/manager/api/project"
 )
@@ -44,17 +42,5 @@ func TestEnvReportsTheRefusalOfItsOwnRoute(t *testing.T) {
 	cmd.SetArgs([]string{"--stack", "shop"})
 	if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "/record") {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestAnOlderManagersGravestNoticeIsAWarning(t *testing.T) {
-	var none daemon.Client
-	var said strings.Builder
-	r := newRun(none, &cobra.Command{})
-	r.cmd.SetErr(&said)
-
-	r.printNotices([]project.PlanNotice{{Severity: "breaks", Text: "./www is empty"}})
-	if got := said.String(); got != "warning: ./www is empty\n" {
-		t.Errorf("got %q", got)
 	}
 }

@@ -1,11 +1,9 @@
 package verbs
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -15,21 +13,17 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/daemon"
-	"skein/manager/api"
 	"skein/manager/api/hostaddr"
-	"skein/manager/api/project"
-	"skein/manager/api/redact"
 )
 
 // AddAddresses lets the flags for ports of "service create" and "service update" take a host address.
-func AddAddresses(d daemon.Client, create, update *cobra.Command, docker *command.DockerCli) {
-	extendPublish(d, create, docker, "publish")
-	extendPublish(d, update, docker, "publish-add", "publish-rm")
+func AddAddresses(create, update *cobra.Command, docker *command.DockerCli) {
+	extendPublish(create, docker, "publish")
+	extendPublish(update, docker, "publish-add", "publish-rm")
 }
 
 // extendPublish wraps flags while they are parsed; Docker's command wants its own type back. The first flag is the one that adds ports.
-func extendPublish(d daemon.Client, cmd *cobra.Command, docker *command.DockerCli, names ...string) {
+func extendPublish(cmd *cobra.Command, docker *command.DockerCli, names ...string) {
 	var values []*portFlag
 	for _, name := range names {
 		f := cmd.Flags().Lookup(name)
@@ -42,7 +36,7 @@ func extendPublish(d daemon.Client, cmd *cobra.Command, docker *command.DockerCl
 			cmd.Flags().Lookup(name).Value = values[i].PortOpt
 		}
 		if slices.ContainsFunc(names, cmd.Flags().Changed) {
-			extended := publisher{APIClient: docker.Client(), added: values[0], daemon: d, cmd: cmd}
+			extended := publisher{APIClient: docker.Client(), added: values[0]}
 			if err := command.WithAPIClient(extended)(docker); err != nil {
 				return err
 			}
@@ -129,37 +123,12 @@ func (f *portFlag) apply(spec *swarm.ServiceSpec, before []swarm.PortConfig) {
 // publisher changes the spec that Docker's command sends.
 type publisher struct {
 	client.APIClient
-	added  *portFlag
-	daemon daemon.Client
-	cmd    *cobra.Command
-}
-
-// addLabels is portFlag.apply. Below the feature level that takes the value Public, a public port has no label.
-func (c publisher) addLabels(spec *swarm.ServiceSpec, before []swarm.PortConfig) error {
-	c.added.apply(spec, before)
-
-	isNewMark := func(key, value string) bool { return value == hostaddr.Public && c.added.addrs[key] != nil }
-	if !slices.ContainsFunc(hostaddr.Keys(spec.Labels), func(key string) bool { return isNewMark(key, spec.Labels[key]) }) {
-		return nil
-	}
-
-	// A deployer may read only its own stack's record. For a service without a stack, any name does.
-	stack := cmp.Or(spec.Labels[api.StackLabel], "none")
-	var record project.Record
-	if err := c.daemon.Get(c.cmd, "/skein/stacks/"+url.PathEscape(stack)+"/record?"+redact.Query, &record); err != nil {
-		return err
-	}
-	if !record.TakesDetails {
-		maps.DeleteFunc(spec.Labels, isNewMark)
-	}
-	return nil
+	added *portFlag
 }
 
 // ServiceCreate implements client.APIClient.
 func (c publisher) ServiceCreate(ctx context.Context, o client.ServiceCreateOptions) (client.ServiceCreateResult, error) {
-	if err := c.addLabels(&o.Spec, nil); err != nil {
-		return client.ServiceCreateResult{}, err
-	}
+	c.added.apply(&o.Spec, nil)
 	return c.APIClient.ServiceCreate(ctx, o)
 }
 
@@ -169,8 +138,6 @@ func (c publisher) ServiceUpdate(ctx context.Context, id string, o client.Servic
 	if err != nil {
 		return client.ServiceUpdateResult{}, err
 	}
-	if err := c.addLabels(&o.Spec, old.Service.Endpoint.Spec.Ports); err != nil {
-		return client.ServiceUpdateResult{}, err
-	}
+	c.added.apply(&o.Spec, old.Service.Endpoint.Spec.Ports)
 	return c.APIClient.ServiceUpdate(ctx, id, o)
 }

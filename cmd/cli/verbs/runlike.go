@@ -157,7 +157,7 @@ func jobLike(model swarm.ServiceSpec, command []string) swarm.ServiceSpec {
 
 // isOnlyForReplicas reports whether a one-off command must do without a mount of its service: a volume of which each replica has its own,
 // or the files of a database, on which the command could start a second server. The leader also leaves out those of a database that
-// only its entrypoint tells, but one of 0.15.0 leaves out nothing.
+// only its entrypoint tells.
 func isOnlyForReplicas(m mount.Mount, service *swarm.ContainerSpec) bool {
 	isNamedVolume := m.Type == mount.TypeVolume && m.Source != ""
 	return isNamedVolume && volume.IsTemplate(m.Source) || volume.ExposesDatabase(m, service, volume.Program{})

@@ -63,8 +63,7 @@ type Login struct {
 	// Seed is the secret of the browser that has begun a login at the provider. It has come back with Code and State.
 	Seed, Code, State string
 
-	// Client is the browser's address.
-	// It is sent as the request's Ref, because a leader of 0.15.0 refuses a body with an unknown field.
+	// Client is the browser's address. It is sent as the request's Ref.
 	Client netip.Addr `json:"-"`
 }
 

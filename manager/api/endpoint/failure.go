@@ -22,7 +22,7 @@ const ReasonHeader = "Skein-Reason"
 
 // SetReason puts the reason of an error into the header of its answer.
 func SetReason(h http.Header, why reason.Reason) {
-	why.Code = cmp.Or(why.Code, reason.Other) // without any, 0.15.0 would read the text
+	why.Code = cmp.Or(why.Code, reason.Other)
 	h.Set(ReasonHeader, url.QueryEscape(why.Encode()))
 }
 

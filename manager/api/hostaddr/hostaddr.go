@@ -25,7 +25,7 @@ import (
 // Label is the group of labels.
 const Label = "skein.ports"
 
-// Public is the value that marks a port as public on purpose, although package knownport calls it private. It needs feature level 14.
+// Public is the value that marks a port as public on purpose, although package knownport calls it private.
 const Public = "0.0.0.0"
 
 // Loopback is the value that a deploy gives such a port by default.

@@ -22,7 +22,7 @@ import (
 const Label = "io.skein.stack.hostname"
 
 // LabelIfAnonymousData is what nodes get in place of Label if the tasks of a slot overlap unless it has an anonymous volume with data.
-// It has the value of Label, and is never stored. Nodes of 0.15.0 ignore it.
+// It has the value of Label, and is never stored.
 const LabelIfAnonymousData = "io.skein.stack.hostname.if-anonymous-data"
 
 // Values of Label: what tells the tasks of the service apart.

@@ -10,7 +10,7 @@ import (
 	"skein/manager/api"
 )
 
-// Routes of the leader. No HTTP request has their patterns, and a leader of 0.15.0 responds to both with "not found".
+// Routes of the leader. No HTTP request has their patterns.
 const (
 	RouteClaim  = "owner of a build" // Build
 	RouteLookUp = "owners of images" // images as specs name them → Response

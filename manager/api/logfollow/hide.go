@@ -1,6 +1,6 @@
 package logfollow
 
-// Parameters of a request for logs. Releases up to 0.15.0 ignore them.
+// Parameters of a request for logs.
 const (
 	// HideQuery asks the manager to hide a service's outside values and secrets in each line.
 	HideQuery = "hide-credentials"

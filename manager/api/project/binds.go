@@ -53,7 +53,7 @@ type Bind struct {
 	Files []File `json:",omitempty"`
 	Why   string `json:",omitempty"`
 	Data  bool   `json:",omitempty"`
-	// Packed takes the place of Files that are too large. It needs Record.TakesDetails.
+	// Packed takes the place of Files that are too large.
 	Packed *Packed `json:",omitempty"`
 	// Seeds are the files that git tracks in a writable folder. The folder stays a path of
 	// the node, which copies them there.

@@ -44,8 +44,6 @@ type Project struct {
 	Secrets, Configs []swarm.SecretSpec      `json:",omitempty"`
 	// Binds are the paths of the project that services bind.
 	Binds []Bind `json:",omitempty"`
-	// FormerStrictBinds has no effect. A client of 0.15.0 sends it with --strict, and an unknown field would be refused.
-	FormerStrictBinds bool `json:"StrictBinds,omitempty"`
 	// Notify lists URLs to which the start and the verdict of the stack's deploys are posted. They are never shown.
 	Notify []string `json:",omitempty"`
 	// Backup has the keys of x-skein.backup at the top of the files, as backup.Settings. Without any, the stack's settings stay.
@@ -115,8 +113,6 @@ type Stack struct {
 	Lock    *Lock  `json:",omitempty"`
 	// Commit is the one that is live. After a deploy that was rolled back, it is that of an earlier one.
 	Commit Commit `json:",omitzero"`
-	// These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
-	TakesBinds, TakesSeeds, TakesAddresses, TakesMaskingHooks, TakesBatches, TakesDefaultOrder, TakesSource bool `json:",omitempty"`
 	// RemovalNotices say what the stack's removal would mean for services outside it, if the query has `removing`.
 	RemovalNotices []PlanNotice `json:",omitempty"`
 	// Removable counts the services, secrets, configs and networks that such a removal would take.
@@ -125,7 +121,7 @@ type Stack struct {
 	SecretsKept []string `json:",omitempty"`
 	// SecretsLost names them if it would delete them, as it does with `purge=1`.
 	SecretsLost []string `json:",omitempty"`
-	// Rollback is set if the query has `rollback=true`. A leader of 0.15.0 never sets it.
+	// Rollback is set if the query has `rollback=true`.
 	Rollback *RollbackChoices `json:",omitempty"`
 }
 
@@ -174,8 +170,6 @@ type Stored struct {
 	To     uint64   `json:",omitempty"`
 	// Return is filled if a cancel or an abort was asked about.
 	Return Return `json:",omitzero"`
-	// KeepsPolicies is always true. Managers of 0.15.0 ask for it when they check a deployer's rights.
-	KeepsPolicies bool `json:",omitempty"`
 	// Backup has the backup settings of the whole stack, and LeftBackups those that removed services have left, by volume.
 	Backup      map[string]string            `json:",omitempty"`
 	LeftBackups map[string]map[string]string `json:",omitempty"`

@@ -26,9 +26,7 @@ type Record struct {
 	RemovedEnv map[string][]string `json:",omitempty"`
 	// Purged: the stack was removed with its volumes, so its next deploy neither keeps nor protects the values of the last one.
 	Purged bool `json:",omitempty"`
-	// These are always true. Clients of 0.15.0 ask for both.
-	TakesOrigins, TakesServices bool `json:",omitempty"`
-	// TakesDetails: all managers know Source.Remarks, Inputs and Commit. Earlier ones refuse a project that has them.
+	// TakesDetails is always true. Without it, a client of 0.16.0 leaves Source.Remarks, Inputs, Commit and more out of a project.
 	TakesDetails bool `json:",omitempty"`
 }
 
@@ -80,7 +78,7 @@ type Source struct {
 	// Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
 	Built, ReadsDotEnv []string `json:",omitempty"`
 	// Repositories has, for each repository that the files build in, the one that this stack uses. It is empty for a stack that has its
-	// project's name, and needs Record.TakesDetails.
+	// project's name.
 	Repositories map[string]string `json:",omitempty"`
 
 	// Basis is the Record.Version that the files were read with. The leader refuses a project that has missed a change.
@@ -88,15 +86,15 @@ type Source struct {
 	// Kept names the Values that were taken from the Record because the folder lacks them.
 	// Overridden names those for which the folder has another value than the one that was set.
 	Kept, Overridden []string `json:",omitempty"`
-	// Reported names those of Overridden whose ignored values an earlier deploy had too. It is not stored, and needs Record.TakesDetails.
+	// Reported names those of Overridden whose ignored values an earlier deploy had too. It is not stored.
 	Reported []string `json:",omitempty"`
 	// Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment.
-	// Shadowed has the values of env files that the shell has overridden. Both are hidden like Values, and need Record.TakesDetails.
+	// Shadowed has the values of env files that the shell has overridden. Both are hidden like Values.
 	Ignored, Shadowed map[string]string `json:",omitempty"`
 
 	// Remarks has a digest of each warning and ignored key of the files, so that the next deploy does not repeat them.
 	Remarks []string `json:",omitempty"`
-	// HiddenImages has, by name, the digest of a registry's image to which a deploy was allowed to prefer the cluster's. It needs Record.TakesDetails.
+	// HiddenImages has, by name, the digest of a registry's image to which a deploy was allowed to prefer the cluster's.
 	HiddenImages map[string]string `json:",omitempty"`
 
 	Inputs Inputs `json:",omitzero"`

@@ -1,11 +1,8 @@
 package redact
 
-import (
-	"bytes"
-	"encoding/json"
-)
+import "encoding/json"
 
-// QueryTemplates is the parameter with which a node asks the leader for Exposed, and not only for a list of values.
+// QueryTemplates is sent with each request for Exposed. Without it, a leader of 0.16.0 responds with a list of values.
 const QueryTemplates = "templates"
 
 // Exposed is what a node needs to hide a stack's values from readers.
@@ -25,14 +22,10 @@ func (v *Values) Exposed() Exposed {
 	return exposed
 }
 
-// AddExposed adds the leader's response. A leader of the previous release ignores QueryTemplates, and sends a list of values.
+// AddExposed adds the leader's response.
 func (v *Values) AddExposed(response []byte) error {
 	var exposed Exposed
-	var target any = &exposed
-	if bytes.HasPrefix(response, []byte("[")) {
-		target = &exposed.Confidential
-	}
-	if err := json.Unmarshal(response, target); err != nil {
+	if err := json.Unmarshal(response, &exposed); err != nil {
 		return err
 	}
 

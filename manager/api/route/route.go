@@ -59,7 +59,8 @@ type Route struct {
 
 	ResponseHeaders map[string]string `json:",omitempty"` // by canonical name; an empty value removes the header
 
-	// ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist.
+	// ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist,
+	// and a node that was held back since then starts with such a table from its journal.
 	ClosedOnOlderNodes bool `json:",omitempty"`
 }
 
@@ -87,7 +88,7 @@ type Service struct {
 	ClusterProxies []netip.Prefix `json:",omitempty"` // the cluster's trusted proxies; the same in all services
 	// OrdersCertificates says that ACME is on, so a host without a certificate awaits one. It is the same in all services.
 	OrdersCertificates bool `json:",omitempty"`
-	// BuffersByDefault says that the leader sets Route.StreamUploads. Those up to 0.15.0 send "buffer-uploads: off" as if it were not set.
+	// BuffersByDefault is always true. Without it, a node of 0.16.0 buffers only where Route.BufferUploads says so.
 	BuffersByDefault bool `json:",omitempty"`
 	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
 	Updating bool `json:",omitempty"`

@@ -174,8 +174,6 @@ type Report struct {
 	Retiring bool                     `json:",omitempty"` // its machine shuts down, or its disk hangs
 	// Visited are hosts of routes for which a client has begun a TLS handshake, and which have no valid certificate.
 	Visited []string `json:",omitempty"`
-	// CountsArrivals is always true. A leader of 0.15.0 ignores the arrivals of a report without it.
-	CountsArrivals bool `json:",omitempty"`
 }
 
 // ServiceReport has the counts since the last report, and the requests that are open.

@@ -7,7 +7,7 @@ import (
 )
 
 // LabelSwitchedBack of the cluster says that "skein upgrade" has set encryption=off to undo its own switch, so that nobody chose plain text.
-// Both labels are removed once the cluster is plain again. This one is outside the prefix "skein.", since 0.15.0 refuses unknown labels there.
+// Both labels are removed once the cluster is plain again.
 const LabelSwitchedBack = "machine.encryption-switched-back"
 
 // ChosenEncryption returns what the owner of a cluster with these labels has chosen: "on", "off", or "" for nothing.
@@ -21,7 +21,7 @@ func ChosenEncryption(labels map[string]string) string {
 // KernelWireGuard is listed among the plugins of a node that encrypts in its kernel.
 var KernelWireGuard = swarm.PluginDescription{Type: "WireGuard", Name: "kernel"}
 
-// HasKernelWireGuard reports whether a node would encrypt in its kernel. Nodes of 0.15.0 do not say.
+// HasKernelWireGuard reports whether a node would encrypt in its kernel.
 func HasKernelWireGuard(n swarm.Node) bool {
 	return slices.Contains(n.Description.Engine.Plugins, KernelWireGuard)
 }

@@ -416,7 +416,7 @@ type ReportRequest struct {
 	Anonymous      []string               `protobuf:"bytes,4,rep,name=anonymous,proto3" json:"anonymous,omitempty"`                                                                                                           // tasks that run with unnamed volumes which would go with them
 	SwitchProblems map[string]string      `protobuf:"bytes,5,rep,name=switch_problems,json=switchProblems,proto3" json:"switch_problems,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by volume: why the switch of the last answer has failed
 	Cleared        []*Stamp               `protobuf:"bytes,6,rep,name=cleared,proto3" json:"cleared,omitempty"`                                                                                                               // binds below /tmp that a reboot has removed
-	Untracked      *Untracked             `protobuf:"bytes,7,opt,name=untracked,proto3" json:"untracked,omitempty"`                                                                                                           // absent if the node cannot list them all, or is of version 0.15.0
+	Untracked      *Untracked             `protobuf:"bytes,7,opt,name=untracked,proto3" json:"untracked,omitempty"`                                                                                                           // absent if the node cannot list them all
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -552,7 +552,7 @@ type ClaimRequest struct {
 	Found         []*Found               `protobuf:"bytes,3,rep,name=found,proto3" json:"found,omitempty"`
 	Removed       []*Stamp               `protobuf:"bytes,4,rep,name=removed,proto3" json:"removed,omitempty"`
 	Start         bool                   `protobuf:"varint,5,opt,name=start,proto3" json:"start,omitempty"`
-	Database      *Database              `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"` // only for a start; nodes of 0.15.0 send none
+	Database      *Database              `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"` // only for a start
 	Running       []string               `protobuf:"bytes,7,rep,name=running,proto3" json:"running,omitempty"`   // with a database: the tasks whose containers run with the same volumes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

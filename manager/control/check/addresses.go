@@ -8,27 +8,19 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
 
 // checkAddresses refuses host addresses of ports that would not keep clients out.
-func checkAddresses(tx store.ReadTx, spec *swarm.ServiceSpec) error {
+func checkAddresses(spec *swarm.ServiceSpec) error {
 	if spec == nil {
 		return nil
 	}
 	if keys := hostaddr.Unused(spec); len(keys) > 0 {
 		return errkind.Invalid("service %s: label %.100q names no published port: want %s.PUBLISHED:TARGET/PROTOCOL, or remove the label with its port",
 			spec.Name, keys[0], hostaddr.Label)
-	}
-
-	// An earlier leader would send the value to the nodes as an address.
-	for _, key := range hostaddr.Keys(spec.Labels) {
-		if spec.Labels[key] == hostaddr.Public && tx.Cluster().GetFeatureLevel() < api.LevelSafeDefaults {
-			return api.LevelTooLow("service %s: label %s=%s needs feature level %d", spec.Name, key, hostaddr.Public, api.LevelSafeDefaults)
-		}
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func NewPorts(spec *swarm.ServiceSpec, old *store.Service) []swarm.PortConfig {
 // Ports refuses ports that others have, and tells Apply which ones not to choose. A rollback has no spec here: its ports were the
 // service's before.
 func Ports(tx store.ReadTx, rec *api.ServiceRecord, spec *swarm.ServiceSpec, old *store.Service, hosts []dispatcher.NodeFacts) error {
-	if err := checkAddresses(tx, spec); err != nil {
+	if err := checkAddresses(spec); err != nil {
 		return err
 	}
 	added := NewPorts(spec, old)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
@@ -89,16 +88,13 @@ func (p *pass) newRoutes() (all []answers.NewRoutes) {
 		}
 	}
 
-	// An earlier leader would give another verdict, and forget which services have failed.
-	mayFail := p.tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
-
 	for _, name := range keys(p.target.Services) {
 		svc := p.service(name)
 		if svc == nil || !rollout.ComparesAnswers(svc.Spec.Labels) {
 			continue
 		}
 
-		routes := answers.NewRoutes{Service: svc, NeedsProof: mayFail && !p.hadWorkingRoute(name, failing)}
+		routes := answers.NewRoutes{Service: svc, NeedsProof: !p.hadWorkingRoute(name, failing)}
 		for _, r := range route.OfSpec(svc.Spec) {
 			if slices.ContainsFunc(known, r.Same) {
 				routes.NeedsProof = false // It may have taken the route over from another service. Then judgeSite has tested it.

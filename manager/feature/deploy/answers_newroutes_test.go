@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
 )
@@ -218,39 +217,4 @@ func TestCrashOnTopOfASiteThatNeverWorked(t *testing.T) {
 
 		p.deploy(shop(routedWeb("errors")), project.Failed)
 	})
-}
-
-// atFeatureLevel shows a store with a lower level, which the store itself would refuse.
-type atFeatureLevel struct {
-	store.ReadTx
-	level uint32
-}
-
-func (tx atFeatureLevel) Cluster() *api.ClusterRecord {
-	return &api.ClusterRecord{FeatureLevel: tx.level}
-}
-
-func TestNewRoutesFailNoDeployBesideOlderManagers(t *testing.T) {
-	for _, tc := range []struct {
-		name       string
-		level      uint32
-		needsProof bool
-	}{
-		{name: "during the upgrade", level: api.LevelSafeDefaults - 1},
-		{name: "after it", level: api.LevelSafeDefaults, needsProof: true},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			withProxies(t, 0, func(p *proxies) {
-				first := p.deploy(shop(routedWeb("v1")), project.Succeeded)
-
-				p.store.View(func(tx store.ReadTx) {
-					look := pass{record: load(tx, first.ID), target: revisions.Get(tx, first.ID).Value}
-					look.tx = &collector{ReadTx: atFeatureLevel{tx, tc.level}}
-					if got := look.newRoutes(); len(got) != 1 || got[0].NeedsProof != tc.needsProof {
-						p.Errorf("got %+v, want one service with NeedsProof %t", got, tc.needsProof)
-					}
-				})
-			})
-		})
-	}
 }

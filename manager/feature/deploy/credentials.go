@@ -108,9 +108,5 @@ func hideInOtherObjects(changes []project.Change, from, to revision, hidden *red
 func (s *server) exposedValues(_ context.Context, r feature.Request) (any, error) {
 	var exposed redact.Exposed
 	err := s.Store.View(func(tx store.ReadTx) { exposed = appvars.ConfidentialInSpecs(tx, r.Ref, nil, nil).Exposed() })
-
-	if !r.Query.Has(redact.QueryTemplates) { // A node of the previous release expects a list.
-		return exposed.Confidential, err
-	}
 	return exposed, err
 }

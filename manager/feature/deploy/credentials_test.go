@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
@@ -43,6 +44,30 @@ func TestAPasswordThatTheShellRotatesIsHidden(t *testing.T) {
 	})
 }
 
+func TestWhichValuesAreHiddenInALog(t *testing.T) {
+	for _, test := range []struct{ name, value string }{
+		{name: "set by hand", value: "quick-fox7"},
+		{name: "from the folder", value: "lazy-dog8"},
+		{name: "a password that the file spells out", value: "yellowtulip"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.changeVariables(settingOf("MOTTO", "quick-fox7"))
+				file := shop(app("web", "v1", with(`"TaskTemplate":{"ContainerSpec":{"Env":["DB_PASSWORD=yellowtulip"]}}`)))
+				file.Source = &project.Source{Basis: 1, Values: map[string]string{"SLOGAN": "lazy-dog8"}}
+				c.deploy(file, project.Succeeded)
+
+				hider, err := appvars.NewLogHider(c.store, c.service("web").Id)
+				c.must(hider, err)
+
+				if got := hider.Hide("giving up on " + test.value); got != "giving up on "+redact.Hidden {
+					c.Errorf("got %q", got)
+				}
+			})
+		})
+	}
+}
+
 func TestEarlierValuesStayHiddenFromReaders(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		want := []string{"first value", "second value", "third value"}
@@ -50,7 +75,7 @@ func TestEarlierValuesStayHiddenFromReaders(t *testing.T) {
 			c.changeVariables(settingOf("A", value))
 		}
 		c.changeVariables(project.VariableChange{Unset: []string{"A"}})
-		if got := ask[[]string](c, project.RouteExposed, "shop", nil); !slices.Equal(got, want) {
+		if got := ask[redact.Exposed](c, project.RouteExposed, "shop", nil).Confidential; !slices.Equal(got, want) {
 			c.Errorf("got %q", got)
 		}
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
@@ -40,7 +39,7 @@ func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 		p.noticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
 		p.warnOfUntracked(b)
 	case p.isDatabaseDirectory(b), p.getsSeedsFromAbove(b):
-	case hasLocal && p.asksNodes():
+	case hasLocal && p.isGated:
 		if (isNew || isUnfilled) && !p.hasReportedData(b) {
 			p.checkHiddenFiles(b, local, taken)
 			isAsked = true
@@ -73,12 +72,6 @@ func (p *planner) localFiles(b project.Bind) (_ project.LocalFiles, found bool) 
 	return project.LocalFiles{}, false
 }
 
-// asksNodes reports whether the gate judges this plan, and all nodes can answer a pathCheck.
-func (p *planner) asksNodes() (asks bool) {
-	p.view(func(tx store.ReadTx) { asks = p.isGated && tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults })
-	return asks
-}
-
 // isDatabaseDirectory reports whether the files at a bind are those of a database that has run on the client's machine.
 func (p *planner) isDatabaseDirectory(b project.Bind) bool {
 	return slices.ContainsFunc(p.Services, func(s project.Service) bool {
@@ -96,7 +89,7 @@ func (p *planner) getsSeedsFromAbove(b project.Bind) bool {
 	})
 }
 
-// warnOfNodePath is for what the gate cannot judge: the client has no files there, or the nodes cannot be asked.
+// warnOfNodePath is for what the gate cannot judge: the client has no files there, or the plan is not gated.
 func (p *planner) warnOfNodePath(b project.Bind) {
 	p.noticeAbout(project.Warns, b.Path, "not uploaded, since "+b.Why+". Tasks get the path of their node, an empty folder where it is missing. "+howToDecide(b))
 }
@@ -153,7 +146,7 @@ func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
 	if isUploadable(b) {
 		fix += ", or set " + bindSetting(b, project.BindFiles) + " to upload the project's files"
 	}
-	if !p.asksNodes() {
+	if !p.isGated {
 		p.noticeAbout(project.Warns, b.Path, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is empty where it is missing. %s", former.Source, b.Source, fix))
 		return
 	}
@@ -178,7 +171,7 @@ func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
 // checkOutgrownFolder refuses a deploy after which tasks would keep the seeds of an earlier one. On the server, they need none.
 func (p *planner) checkOutgrownFolder(b project.Bind) (isAsked bool) {
 	local, hasLocal := p.localFiles(b)
-	if !hasLocal || !local.Oversized || !p.asksNodes() {
+	if !hasLocal || !local.Oversized || !p.isGated {
 		return false
 	}
 
@@ -204,7 +197,7 @@ func (p *planner) checkOutgrownFolder(b project.Bind) (isAsked bool) {
 func (p *planner) checkReleaseFolder(b project.Bind) {
 	local, hasLocal := p.localFiles(b)
 	staysElsewhere := hasLocal && isWholeProject(b) && b.Relative && local.Source != b.Source
-	if !staysElsewhere || !p.before.bindsPath(b.Source) || !p.asksNodes() {
+	if !staysElsewhere || !p.before.bindsPath(b.Source) || !p.isGated {
 		return
 	}
 
@@ -300,7 +293,7 @@ func hasSecretAt(spec *swarm.ServiceSpec, target string) bool {
 
 // checkReplacedUpload refuses a path of the nodes that has no files in the place of uploaded ones.
 func (p *planner) checkReplacedUpload(service, source, target string) {
-	if !p.asksNodes() {
+	if !p.isGated {
 		p.notice(project.Warns, "service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
 			service, source, target)
 		return

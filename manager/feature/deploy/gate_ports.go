@@ -8,7 +8,6 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/knownport"
 	"skein/manager/api/project"
@@ -24,13 +23,6 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 		return
 	}
 
-	// Below this level, a client cannot say that the file has 0.0.0.0.
-	var level uint32
-	p.view(func(tx store.ReadTx) { level = tx.Cluster().GetFeatureLevel() })
-	if level < api.LevelSafeDefaults {
-		return
-	}
-
 	deployed := p.before.Services[spec.Name].Spec
 	for _, port := range hostaddr.Undecided(spec) {
 		key := hostaddr.Key(port.PortConfig)
@@ -43,7 +35,7 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 		// Nobody can allow anything for a preview, so its ports close.
 		if !isPublic || !p.isGated {
 			spec.Labels[key] = hostaddr.Loopback
-			p.noticeAbout(project.Informs, subject, p.adviceOnClosedPort())
+			p.noticeAbout(project.Informs, subject, adviceOnClosedPort)
 			continue
 		}
 
@@ -58,14 +50,8 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 	}
 }
 
-func (p *planner) adviceOnClosedPort() string {
-	advice := `published only on each node's loopback. Reach it with "skein port-forward". ` +
-		`To open it, put a node's private address before it, or "0.0.0.0:" for everybody`
-	if !p.knowsGate {
-		advice += ", which needs an up-to-date client"
-	}
-	return advice
-}
+const adviceOnClosedPort = `published only on each node's loopback. Reach it with "skein port-forward". ` +
+	`To open it, put a node's private address before it, or "0.0.0.0:" for everybody`
 
 // riskOfPublicPort is the one risk that judges a state. Closing the port unasked could lock out the clients that use it today.
 func riskOfPublicPort(port knownport.Private, subject string) project.Risk {

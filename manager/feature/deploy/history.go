@@ -313,7 +313,6 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 			out.Return = returnOfAbort(tx, r.Query.Get("abort"))
 		}
 		out.Digest = checked(current, req)
-		out.KeepsPolicies = true
 		describeBackups(tx, r.Ref, &out)
 	})
 	if req != nil {

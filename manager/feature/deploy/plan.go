@@ -42,7 +42,7 @@ type request struct {
 	single   bool          // stored specs, as "service update" would write them
 
 	review project.Review
-	// knowsGate is false for a client that has sent no review, and so has no flag to allow anything.
+	// knowsGate is false for a caller of the API that has sent no review, and so has no flag to allow anything.
 	knowsGate bool
 
 	claimedBy string          // see project.ClaimHeader

@@ -10,7 +10,6 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -21,12 +20,6 @@ import (
 func (p *planner) mountPacked(b project.Bind) error {
 	if err := b.Packed.Check(); err != nil {
 		return errkind.Invalid("bind %.200q: %v", b.Path, err)
-	}
-
-	var level uint32
-	p.view(func(tx store.ReadTx) { level = tx.Cluster().GetFeatureLevel() })
-	if level < api.LevelSafeDefaults {
-		return api.LevelTooLow("%s is uploaded as an image, which needs feature level %d", b.Path, api.LevelSafeDefaults)
 	}
 
 	image := packed.ImageOf(p.stack, b.Packed.Layer)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/versions"
@@ -34,7 +33,7 @@ func (r Removal) keepHandUpdates(ctx context.Context, state *store.Store) error 
 }
 
 func (r Removal) storeHandUpdates(tx store.WriteTx) {
-	if !r.leavesWayBack(tx) {
+	if r.purges(tx) {
 		return
 	}
 	doc := stacks.Get(tx, r.Stack)
@@ -50,13 +49,9 @@ func (r Removal) storeHandUpdates(tx store.WriteTx) {
 	}
 }
 
-func (r Removal) leavesWayBack(tx store.ReadTx) bool {
-	return !r.purges(tx) && tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
-}
-
 // dataToSetAside returns the secrets and configs that a rollback may need after the removal.
 func (r Removal) dataToSetAside(tx store.ReadTx) (needed map[dataName]bool) {
-	if r.leavesWayBack(tx) {
+	if !r.purges(tx) {
 		// A revision that does not decode must not keep a stack from being removed.
 		_ = store.Try(func() { needed = dataOfRevisions(tx, r.Stack) })
 	}

@@ -109,11 +109,7 @@ func (s *server) cancel(ctx context.Context, r feature.Request) (project.Deploy,
 }
 
 func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, error) {
-	// Clients of 0.15.0 leave out of a project whatever these fields do not offer.
-	out := project.Stack{
-		Stack:      r.Ref,
-		TakesBinds: true, TakesSeeds: true, TakesAddresses: true, TakesMaskingHooks: true, TakesBatches: true, TakesDefaultOrder: true, TakesSource: true,
-	}
+	out := project.Stack{Stack: r.Ref}
 	err := s.Store.View(func(tx store.ReadTx) {
 		if removed := r.Query[project.RemovingQuery]; removed != nil {
 			removalOf(r).describe(tx, removed, r.Author, &out)

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/manager/api/variables"
@@ -17,14 +16,13 @@ import (
 )
 
 func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record, error) {
-	out := project.Record{Stack: r.Ref, TakesOrigins: true, TakesServices: true} // Clients of 0.15.0 ask for both.
+	out := project.Record{Stack: r.Ref, TakesDetails: true}
 	err := s.Store.View(func(tx store.ReadTx) {
 		set := appvars.InForce(tx, r.Ref)
 		source := withoutUnset(appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions), set)
 		source.Builds = withoutInputs(source.Builds)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
-		out.TakesDetails = tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.OthersImages = othersImages(tx, r.Ref, source, userOf(tx, r.Author))

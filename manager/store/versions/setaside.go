@@ -38,8 +38,7 @@ func AllAside(tx store.ReadTx, stack string) (list []Aside) {
 	return list
 }
 
-// SetAside takes the place of Forget in the transaction that removes a stack's secret or config. It needs api.LevelSafeDefaults, since an
-// older leader would never discard the contents.
+// SetAside takes the place of Forget in the transaction that removes a stack's secret or config.
 func SetAside(tx store.WriteTx, d *store.Dependency) {
 	discardNamesake(tx, d)
 

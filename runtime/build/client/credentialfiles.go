@@ -30,8 +30,8 @@ import (
 // matters is false, and spends no time on them.
 type CredentialFinder func(folder string, matters func(name string) bool) []string
 
-// CredentialFilesKey is the gRPC metadata that has the CredentialFiles of a build as JSON. It is no option of the build, because a builder
-// of 0.15.0 refuses options that it does not know, and because options end up in attestations.
+// CredentialFilesKey is the gRPC metadata that has the CredentialFiles of a build as JSON. It is no option of the build, because options
+// end up in attestations.
 const CredentialFilesKey = "skein-credential-files-bin"
 
 // CredentialFile is a file of a build's context that must not be in its image.
