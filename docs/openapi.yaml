@@ -3567,6 +3567,18 @@ components:
         UID:
           type: integer
       type: object
+    project.FileSample:
+      description: FileSample describes a file without its content.
+      properties:
+        Modified:
+          description: Unix time in nanoseconds
+          type: integer
+        Name:
+          description: below the bound folder; empty if the file itself is bound
+          type: string
+        Size:
+          type: integer
+      type: object
     project.Folder:
       description: Folder says where the first Compose file of a stack is.
       properties:
@@ -3617,6 +3629,29 @@ components:
       properties:
         Stored:
           type: boolean
+      type: object
+    project.LocalFiles:
+      description: LocalFiles says that a client has files at the path of a Bind. By their samples, a node can tell whether it has the same.
+      properties:
+        LacksReadOnly:
+          description: LacksReadOnly says that only a missing :ro keeps the files from being uploaded.
+          type: boolean
+        Oversized:
+          description: Oversized says that the files which git tracks there are past the limits for seeds.
+          type: boolean
+        Path:
+          description: Path is that of the Bind.
+          type: string
+        Samples:
+          description: Samples are the newest file and the oldest.
+          items:
+            $ref: '#/components/schemas/project.FileSample'
+          type:
+            - array
+            - "null"
+        Source:
+          description: Source is where the client has the files. The Bind may stand for another path of the nodes.
+          type: string
       type: object
     project.Lock:
       description: Lock refuses deploys and the removal of a stack, until somebody unlocks it.
@@ -3873,6 +3908,9 @@ components:
           type:
             - array
             - "null"
+        Review:
+          $ref: '#/components/schemas/project.Review'
+          description: Review takes the place of the query `review`, and may be larger. A daemon of 0.16.0 refuses a project that has it.
         RunJobs:
           description: RunJobs runs unchanged jobs again, as docker stack deploy does.
           type: boolean
@@ -4056,6 +4094,51 @@ components:
           description: Values are theirs, apart from credentials. Only those who may deploy the stack get them.
           type:
             - object
+            - "null"
+      type: object
+    project.Review:
+      description: 'Review is what a client tells the gate beside its project: what the user allows, and the facts that managers cannot see.'
+      properties:
+        BeforeBuilds:
+          description: BeforeBuilds asks a plan for nothing but the refusals of binds that are certain. Its services may lack their images.
+          type: boolean
+        CheckoutCommit:
+          description: CheckoutCommit is the ID of the commit that a promotion has its files from. Its Source has the commit of the images.
+          type: string
+        ImageVolumes:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: ImageVolumes has, for each service that gives up a mount or gets another image, the paths that its image declares as volumes. The list is nil if they are not known.
+          type:
+            - object
+            - "null"
+        LocalFiles:
+          description: LocalFiles describes the binds at which the client has files.
+          items:
+            $ref: '#/components/schemas/project.LocalFiles'
+          type:
+            - array
+            - "null"
+        NewEnvFiles:
+          $ref: '#/components/schemas/project.NewEnvFiles'
+          description: NewEnvFiles are compared with the env files of other stacks, which only the managers may see.
+        Risks:
+          description: Risks are those that only the files show, such as a key that is dropped.
+          items:
+            $ref: '#/components/schemas/project.Risk'
+          type:
+            - array
+            - "null"
+        SingleFiles:
+          description: SingleFiles has the Path of each Bind that is a file, and no folder.
+          items:
+            type: string
+          type:
+            - array
             - "null"
       type: object
     project.Risk:

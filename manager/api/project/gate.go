@@ -52,10 +52,13 @@ func (r Review) Query() string {
 	return url.Values{AllowQuery: r.Allow, ReviewQuery: {string(facts)}}.Encode()
 }
 
-// ReviewOf reads the query of a request.
-func ReviewOf(query url.Values) (Review, error) {
-	review := Review{Allow: query[AllowQuery]}
-	if !query.Has(ReviewQuery) {
+// ReviewOf returns the review of a request. inBody is its Project.Review. The allowed names are always in the query.
+func ReviewOf(query url.Values, inBody *Review) (review Review, _ error) {
+	if inBody != nil {
+		review = *inBody
+	}
+	review.Allow = query[AllowQuery]
+	if inBody != nil || !query.Has(ReviewQuery) {
 		return review, nil
 	}
 

@@ -62,6 +62,8 @@ type Project struct {
 	Promotion *Promotion `json:",omitempty"`
 	// RestoreSecrets names the secrets that may get a content again which "secret update" has replaced.
 	RestoreSecrets []string `json:",omitempty"`
+	// Review takes the place of the query `review`, and may be larger. A daemon of 0.16.0 refuses a project that has it.
+	Review *Review `json:",omitempty"`
 	Options
 }
 

@@ -82,12 +82,12 @@ func newRequest(r feature.Request, p project.Project) (*request, error) {
 		return nil, err
 	}
 
-	review, err := project.ReviewOf(r.Query)
+	review, err := project.ReviewOf(r.Query, p.Review)
 	if err != nil {
 		return nil, err
 	}
 	req.review = review
-	req.knowsGate = r.Query.Has(project.ReviewQuery)
+	req.knowsGate = p.Review != nil || r.Query.Has(project.ReviewQuery)
 
 	if req.Objects() > project.MaxObjects || len(req.Notify) > maxWebhooks {
 		return nil, errkind.Invalid("stack %s has more than %d objects or %d webhooks: split it", r.Ref, project.MaxObjects, maxWebhooks)

@@ -95,6 +95,34 @@ func TestTheRisksOfAClientPassTheSameGate(t *testing.T) {
 	})
 }
 
+func TestAReviewInTheBody(t *testing.T) {
+	reviewOfFile := func(name string) project.Review {
+		return project.Review{Risks: []project.Risk{{Name: name, Cause: "it is ignored", Fix: "Use -f"}}}
+	}
+
+	for _, test := range []struct{ name, query, wantAtStake string }{
+		{name: "alone", wantAtStake: "dev.yaml"},
+		{name: "with the name allowed in the query", query: "allow=dev.yaml"},
+		{name: "beside one in the query", query: reviewOfFile("other.yaml").Query(), wantAtStake: "dev.yaml"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				file := shop(app("web", "v1"))
+				file.Review = new(reviewOfFile("dev.yaml"))
+
+				plan := ask[project.Plan](c, post+"plan", "shop?"+test.query, file)
+
+				if got := atStake(plan); got != test.wantAtStake {
+					c.Errorf("at stake: %q, want %q", got, test.wantAtStake)
+				}
+				if refusal := plan.Refusal(); refusal != nil && strings.Contains(refusal.Error(), "query") {
+					c.Errorf("the caller counts as one without a review: %v", refusal)
+				}
+			})
+		})
+	}
+}
+
 func TestWhichDeploysTakeAllHosts(t *testing.T) {
 	type hosts = map[string]string // by service; "": no route
 	file := func(routes hosts, prune bool) project.Project {
