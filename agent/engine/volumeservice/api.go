@@ -182,8 +182,7 @@ func (vs *Service) unused(name string) error {
 		holders = append(holders, holderName(r))
 	}
 	for _, r := range vs.Users(name) {
-		isEndedTask := r.Task != "" && r.State.Status == container.StateExited
-		if isSpareCopy(v) && isEndedTask {
+		if isSpareCopy(v) && vs.isEndedTask(r) {
 			continue
 		}
 		holders = append(holders, holderName(r))
@@ -193,6 +192,17 @@ func (vs *Service) unused(name string) error {
 		return errkind.Conflict("remove %s: volume is in use - [%s]", name, strings.Join(slices.Compact(holders), ", "))
 	}
 	return nil
+}
+
+// isEndedTask reports whether a container is that of a task which will not run. The container of a task that was prepared and then
+// called off, as by a rollback, stays "created".
+func (vs *Service) isEndedTask(r record.Container) bool {
+	if r.Task == "" {
+		return false
+	}
+
+	wasCalledOff := r.State.Status == container.StateCreated && vs.Sync.HasEnded(r.Task)
+	return wasCalledOff || r.State.Status == container.StateExited
 }
 
 // holderName is the ID of a container, as in Docker's refusal. For a task it is the service, which is what the user has to change.

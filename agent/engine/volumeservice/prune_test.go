@@ -3,6 +3,7 @@ package volumeservice
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -28,9 +29,10 @@ func (l usageLeader) Report(context.Context, *volumepb.ReportRequest, ...grpc.Ca
 }
 
 // join must be called in virtual time.
-func (n *folderNode) join(leader volumepb.VolumesClient) {
+func (n *folderNode) join(leader volumepb.VolumesClient, liveTasks ...string) {
 	cluster := volumesync.Cluster{
 		Leader:      func() (volumepb.VolumesClient, func(), error) { return leader, func() {}, nil },
+		Stopping:    func(task string) (stopping, assigned bool) { return false, slices.Contains(liveTasks, task) },
 		Assignments: func() []*api.Assignment { return nil },
 	}
 	go func() { _ = n.vs.Sync.Run(n.Context(), cluster) }()

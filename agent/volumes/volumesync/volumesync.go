@@ -399,6 +399,17 @@ func (s *Syncer) runningOn(names []string) (tasks []string) {
 	return tasks
 }
 
+// HasEnded reports whether a task has ended, or is not assigned to this node. It is false while Run does not run, since nothing is known.
+func (s *Syncer) HasEnded(id string) bool {
+	cluster := s.currentCluster()
+	if cluster == nil {
+		return false
+	}
+
+	_, assigned := cluster.Stopping(id)
+	return !assigned
+}
+
 func (s *Syncer) currentCluster() *Cluster {
 	s.mu.Lock()
 	defer s.mu.Unlock()
