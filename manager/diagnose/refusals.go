@@ -28,18 +28,26 @@ func (s *service) refusesOnlyTests(status int) bool {
 	return s.hasOneRoute() && reachesHandlers(h.Traffic) && isRare && !h.Has(health.Refuses)
 }
 
+// hasNeverWorked reports whether it is known that no visitor has ever reached the service's handlers. The traffic in its health cannot
+// tell, because that begins anew with each release. The leader's totals outlast a release, but begin with its term.
+func (s *service) hasNeverWorked() bool {
+	counted := s.openRequests()
+	coversWholeLife := counted.Complete && counted.Since.Before(s.CreatedAt)
+
+	total := health.Traffic{Errors: counted.Total.Errors, Succeeded: counted.Total.Succeeded(), Statuses: counted.Total.Statuses.Map()}
+	return coversWholeLife && !reachesHandlers(total)
+}
+
 // refusalHint names the usual cause of a status, unless visitors show that it cannot be the cause.
 func (s *service) refusalHint(r route.Route, status int) Fix {
-	works := reachesHandlers(s.health().Traffic)
-
 	switch status {
 	case http.StatusBadRequest, http.StatusMisdirectedRequest:
-		if !works || !s.hasOneRoute() {
+		if !reachesHandlers(s.health().Traffic) || !s.hasOneRoute() {
 			return Fix{}.WithNote("Apps refuse a plain GET when %s is not among their allowed hosts, or when port %d expects TLS.", r.Host, r.Port)
 		}
 	case http.StatusNotFound:
 		// The successes may be another route's. But if they are this one's, strip-path breaks the app.
-		if !works && r.Path != "/" && !r.StripPath {
+		if r.Path != "/" && !r.StripPath && s.hasNeverWorked() {
 			return Fix{}.WithNote("The app gets the path with its prefix %s. If it expects none, give the route strip-path.", r.Path)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
@@ -27,8 +28,8 @@ func TestAdviceAgreesWithVisitors(t *testing.T) {
 		seen   health.Traffic
 		want   string // "none", "no hint", or a part of the hint
 	}{
-		{"no visitors", "", notFound, health.Traffic{}, "strip-path"},
-		{"visitors get 404 too", "", notFound, health.Traffic{Requests: 20, Errors: 1, Statuses: statuses{404: 19, 502: 1}}, "strip-path"},
+		{"no visitors lately", "", notFound, health.Traffic{}, "no hint"},
+		{"visitors get 404 too", "", notFound, health.Traffic{Requests: 20, Errors: 1, Statuses: statuses{404: 19, 502: 1}}, "no hint"},
 		{"visitors succeed", "", notFound, served, "none"},
 		{"visitors succeed beside a scanner", "", notFound, health.Traffic{Requests: 20, Succeeded: 18, Statuses: statuses{404: 2}}, "none"},
 		{"half of them succeed", "", notFound, health.Traffic{Requests: 20, Succeeded: 10, Statuses: statuses{404: 10}}, "no hint"},
@@ -56,6 +57,46 @@ func TestAdviceAgreesWithVisitors(t *testing.T) {
 			}
 			if !strings.Contains(got, test.want) {
 				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestStripPathIsOnlyForARouteThatHasNeverWorked(t *testing.T) {
+	created := time.Now().Add(-time.Hour)
+	counted := func(statuses ...int) *route.Traffic {
+		traffic := &route.Traffic{Since: created.Add(-time.Hour), Complete: true}
+		for _, status := range statuses {
+			traffic.Total.Observe(status, time.Millisecond, false)
+		}
+		return traffic
+	}
+
+	tests := []struct {
+		name      string
+		traffic   *route.Traffic
+		isAdvised bool
+	}{
+		{name: "it has had no visitors", traffic: counted(), isAdvised: true},
+		{name: "its visitors have got 404, or no task", traffic: counted(404, 404, 502), isAdvised: true},
+		{name: "a success before the last release", traffic: counted(200, 404, 404)},
+		{name: "a handler has failed before the last release", traffic: counted(500, 404)},
+		{name: "the leader is younger than the service", traffic: &route.Traffic{Since: created.Add(time.Minute), Complete: true}},
+		{name: "a node has not reported", traffic: &route.Traffic{Since: created.Add(-time.Hour)}},
+		{name: "no counts"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld()
+			w.web.CreatedAt = created
+			w.web.Spec.Labels = map[string]string{"skein.routes": "a.test:8080/api"}
+			w.paths["/skein/routes"] = []route.Status{{ServiceID: "web", Traffic: test.traffic}}
+			s := newCluster(t.Context(), w.get).service(w.web, w.tasks)
+
+			found := s.judgeProbes(route.OfSpec(&s.Spec)[0], []outcome{{status: 404}})
+
+			if len(found) != 1 || strings.Contains(found[0].Fix.Note, "strip-path") != test.isAdvised {
+				t.Errorf("got %+v, want one finding, with the advice: %v", found, test.isAdvised)
 			}
 		})
 	}
