@@ -26,6 +26,10 @@ func (p *planner) planPromotion(ctx context.Context) (err error) {
 	var deployed, lastPromoted project.Source
 	p.view(func(tx store.ReadTx) {
 		from, err = p.findPromotedRelease(tx)
+		if err != nil {
+			return
+		}
+
 		deployed = appvars.SourceAt(tx, p.stack, appvars.AfterAllRevisions)
 		if origin, revision := project.ParseID(deployed.ImagesFrom); origin == from.Stack {
 			lastPromoted = appvars.SourceAt(tx, origin, revision)

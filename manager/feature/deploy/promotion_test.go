@@ -156,6 +156,33 @@ func TestOnlyAvailableBuildsArePromoted(t *testing.T) {
 	}
 }
 
+// A client asks for the release first, and stops there. Other programs send their promotion at once.
+func TestAPlanRefusesAReleaseThatItCannotTake(t *testing.T) {
+	tests := []struct {
+		name, user, from, refusal string
+	}{
+		{name: "a user without the role", user: "ann", from: "shop.1", refusal: "may not take the images"},
+		{name: "the stack itself", from: "live.1", refusal: "cannot take its own images"},
+		{name: "a stack without deploys", from: "blog.1", refusal: "has no deploys"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(building("web", "a"), project.Succeeded)
+
+				s := server{planning: make(chan struct{}, 1)}
+				s.Store = c.store
+				promotion := project.Project{Promotion: &project.Promotion{From: test.from}}
+				_, err := s.plan(c.Context(), &request{stack: "live", Project: promotion, author: api.Author{User: test.user}})
+
+				if err == nil || !strings.Contains(err.Error(), test.refusal) {
+					c.Errorf("got %v, want %q", err, test.refusal)
+				}
+			})
+		})
+	}
+}
+
 func TestPromotingTheImagesOfAnotherProject(t *testing.T) {
 	of := func(name string) project.Source { return project.Source{Inputs: project.Inputs{Project: name}} }
 	tests := []struct {
