@@ -10,7 +10,7 @@ func TestPromotionRunsTheImagesOfStaging(t *testing.T) {
 	u := newUser(t)
 	shop := fmt.Sprint("live", u.port())
 	staging := "staging" + shop
-	u.write("Dockerfile", "FROM "+u.image("v1")+"\nARG RELEASE API\nENV VERSION=$RELEASE-$API")
+	u.write("Dockerfile", "FROM "+u.image("v1")+"\nARG RELEASE API\nENV VERSION=$RELEASE-$API\n")
 	u.write("compose.yaml", `services:
   web:
     build: {context: ., args: {RELEASE: "${RELEASE:?}", API: "${API}"}}
@@ -52,6 +52,13 @@ func TestPromotionRunsTheImagesOfStaging(t *testing.T) {
 	u.run("mv Dockerfile.away Dockerfile", 0)
 	u.run("RELEASE=r2 "+ofStaging+"deploy "+staging, 0, "succeeded")
 	u.run("skein deploy "+promote, 0, "Images of "+staging+".2", "succeeded")
+
+	// Production runs staging's last good images already, so this promotion would change nothing.
+	u.run(`echo 'ENTRYPOINT ["/missing"]' >>Dockerfile`, 0)
+	u.run("RELEASE=r3 "+ofStaging+"deploy "+staging, 2, "rolled back")
+	u.run("skein deploy "+promote, 1, "was rolled back", "--allow "+staging+".3")
+	u.run("skein deploy "+promote+" --allow "+staging+".3", 0, "No changes")
+
 	u.run("skein stack rm -v "+staging, 0)
 	u.run("skein service update --force "+shop+"_web", 0)
 	u.awaitByRoute(shop+".test", "status 200: r2-one")

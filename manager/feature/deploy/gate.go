@@ -54,9 +54,10 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 			change := p.asSeenByNeighbours(tx)
 			p.addRisk(p.unknownVolumeRisks(tx, change.user)...)
 			p.addRisk(p.sharedDataRisks(tx, change)...)
-			p.addRisk(p.failedReleaseRisks(tx)...)
 			notices = append(notices, change.notices(tx)...)
 		}
+		// Production may run staging's last good images already. A promotion that passed would report a failed commit as live.
+		p.addRisk(p.failedReleaseRisks(tx)...)
 		// Even a plan without changes counts here, since later deploys repeat its env files.
 		p.addRisk(envFileRisks(tx, p.stack, p.before, userOf(tx, p.author), p.review.NewEnvFiles)...)
 		p.addRisk(p.review.Risks...)

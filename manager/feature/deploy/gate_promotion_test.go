@@ -72,3 +72,42 @@ func TestAPromotionAfterAFailedDeploy(t *testing.T) {
 		})
 	}
 }
+
+func TestAPromotionWithoutChangesAfterAFailedDeploy(t *testing.T) {
+	version := func(image, commit string) project.Project {
+		p := building(image, commit)
+		p.Source.Commit = project.Commit{ID: commit}
+		return p
+	}
+
+	tests := []struct {
+		name   string
+		review project.Review
+		want   string
+	}{
+		{name: "the failed commit", review: project.Review{CheckoutCommit: "b"}, want: "shop.2"},
+		{name: "no checkout", want: "shop.2"},
+		{name: "the failed deploy is allowed", review: project.Review{CheckoutCommit: "b", Allow: []string{"shop.2"}}},
+		{name: "the promoted commit", review: project.Review{CheckoutCommit: "a"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(version("v1", "a"), project.Succeeded)
+				c.deploy(version("crash", "b"), project.RolledBack)
+
+				s := server{planning: make(chan struct{}, 1)}
+				s.Store = c.store
+				promotion := project.Project{Promotion: &project.Promotion{From: "shop.1"}, Source: &project.Source{}}
+				p, err := s.plan(c.Context(), &request{stack: "live", Project: promotion, review: test.review})
+				c.must(nil, err)
+				notices, err := s.noticesForAuthor(c.Context(), p)
+				c.must(nil, err)
+
+				if got := atStake(project.Plan{Notices: notices}); got != test.want || len(p.plan.Changes) > 0 {
+					c.Errorf("at stake: %q with %d changes, want %q with none", got, len(p.plan.Changes), test.want)
+				}
+			})
+		})
+	}
+}
