@@ -132,15 +132,21 @@ func getImage(ctx context.Context, s *store, ref string) (_ Image, record string
 	}
 	i := slices.Index(e.records, record)
 	if _, pinned, ok := strings.Cut(ref, "@"); ok && i < 0 { // it was pulled by a tag
-		i = slices.IndexFunc(e.targets, func(d *details) bool { return d.target.Digest.String() == pinned })
+		i = e.indexOfTarget(pinned)
 	}
 	d := e.details
 	if i >= 0 {
 		d = e.targets[i]
+	} else if byDigest := e.indexOfTarget(ref); byDigest >= 0 { // Two builds with attestations have one ID and two indexes.
+		d = e.targets[byDigest]
 	}
 	img := e.withVariants(d, manifestsOf(es))
 	img.byID = i < 0
 	return img, record, nil
+}
+
+func (e *entry) indexOfTarget(digest string) int {
+	return slices.IndexFunc(e.targets, func(d *details) bool { return d.target.Digest.String() == digest })
 }
 
 // find looks ref up as docker does: a full ID, then a name, then the beginning of an ID. record is the record that ref names, if it is
@@ -162,7 +168,7 @@ func lookup(es []*entry, ref string) (_ *entry, record string, err error) {
 		}
 		// buildx writes the manifest's digest into --iidfile.
 		for _, e := range es {
-			if e.img.Target.Digest.Encoded() == prefix || e.details.manifest.Digest.Encoded() == prefix {
+			if e.img.Target.Digest.Encoded() == prefix || e.details.manifest.Digest.Encoded() == prefix || e.indexOfTarget("sha256:"+prefix) >= 0 {
 				return e, "", nil
 			}
 		}

@@ -82,7 +82,8 @@ func (s *saver) saveImage(ctx context.Context, img images.Own, name backup.Name,
 	for _, n := range nodes {
 		has := false
 		last = s.nodes.Call(ctx, n.Id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
-			stream, err := c.SaveImage(ctx, &backuppb.ImageRequest{Image: img.Name})
+			// By the digest alone: a node has a promoted image under the name of the stack that has built it.
+			stream, err := c.SaveImage(ctx, &backuppb.ImageRequest{Image: img.Digest.String()})
 			if err != nil {
 				return err
 			}
