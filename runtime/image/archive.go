@@ -44,7 +44,8 @@ func (s *store) Load(ctx context.Context, r io.Reader, only ...ocispec.Platform)
 }
 
 func (s *store) load(ctx context.Context, r io.Reader, only []ocispec.Platform) ([]Image, error) {
-	in := &importer{s: s, blobs: map[string]ocispec.Descriptor{}, links: map[string]string{}, prefix: "load-" + strconv.FormatInt(time.Now().UnixNano(), 36) + "-"}
+	guard := &loadGuard{s: s}
+	in := &importer{s: s, guard: guard, blobs: map[string]ocispec.Descriptor{}, links: map[string]string{}, prefix: "load-" + strconv.FormatInt(time.Now().UnixNano(), 36) + "-"}
 	plain, err := layer.Decompress(r)
 	if err != nil {
 		return nil, err
@@ -59,7 +60,7 @@ func (s *store) load(ctx context.Context, r io.Reader, only []ocispec.Platform) 
 	}
 	var out []Image
 	for _, f := range found {
-		d, err := adopt(ctx, s, f.target, only)
+		d, err := adopt(ctx, s, f.target, only, guard)
 		if err != nil {
 			return out, err
 		}
@@ -99,6 +100,7 @@ type archived struct {
 // stored under the digest of its bytes.
 type importer struct {
 	s        *store
+	guard    *loadGuard
 	prefix   string
 	blobs    map[string]ocispec.Descriptor // by file name
 	links    map[string]string
@@ -133,7 +135,11 @@ func (in *importer) read(ctx context.Context, tr *tar.Reader) error {
 		default:
 			continue
 		}
-		if err := in.file(ctx, tr, name, h.Size); err != nil {
+		err = in.file(ctx, tr, name, h.Size)
+		if errdefs.IsResourceExhausted(err) {
+			return err // The file is not to blame.
+		}
+		if err != nil {
 			return fmt.Errorf("%.200s: %w", name, err)
 		}
 	}
@@ -153,17 +159,23 @@ func (in *importer) file(ctx context.Context, tr *tar.Reader, name string, size 
 	if base := path.Base(name); base == "VERSION" || base == "json" {
 		return nil // of docker's oldest format; manifest.json says the same
 	}
-	if err := in.s.checkDisk(); err != nil {
-		return err
-	}
 	var want digest.Digest
 	if hex, ok := strings.CutPrefix(name, "blobs/sha256/"); ok {
 		if want = digest.NewDigestFromEncoded(digest.SHA256, hex); want.Validate() != nil {
 			return kind(errdefs.ErrInvalidArgument, "is no digest")
 		}
 	}
+
+	// Whoever sends a layer that could not be unpacked should hear so before the upload. One that is here already passes through the disk once.
+	needed := packedAndUnpacked(size)
+	if want != "" && in.s.hasBlob(ctx, want) {
+		needed /= 2
+	}
+	if err := in.guard.admit(ctx, needed); err != nil {
+		return err
+	}
 	dg := digest.Canonical.Digester()
-	body := &checkedReader{r: io.TeeReader(tr, dg.Hash()), check: in.s.checkDisk}
+	body := &checkedReader{r: io.TeeReader(tr, dg.Hash()), check: in.guard.check}
 	ref := in.prefix + strconv.Itoa(len(in.blobs))
 	if err := content.WriteBlob(ctx, in.s.content, ref, body, ocispec.Descriptor{Size: size}); err != nil {
 		return err

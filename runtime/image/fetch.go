@@ -54,6 +54,7 @@ type source struct {
 	repository string // path in the registry
 	fetcher    remotes.Fetcher
 	image      digest.Digest // as it was asked for; empty: blobs are not shared with other nodes
+	load       *loadGuard    // set if the blobs are from an archive
 }
 
 // connect resolves a reference at its registry.

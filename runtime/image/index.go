@@ -155,7 +155,7 @@ func addVariant(ctx context.Context, s *store, d *details) error {
 
 // adopt makes an image of blobs that a load or a build has put into the store. It takes the complete variants, for only these platforms if any
 // are given, with their attestations. It unpacks and returns the best for this machine; Prepare unpacks the others.
-func adopt(ctx context.Context, s *store, target ocispec.Descriptor, only []ocispec.Platform) (*details, error) {
+func adopt(ctx context.Context, s *store, target ocispec.Descriptor, only []ocispec.Platform, load *loadGuard) (*details, error) {
 	all, _ := listVariants(ctx, s, target)
 	var take []*details
 	var why error
@@ -187,15 +187,15 @@ func adopt(ctx context.Context, s *store, target ocispec.Descriptor, only []ocis
 		}
 	}
 	for i, d := range take {
-		if err := adoptVariant(ctx, s, *d, i == 0); err != nil {
+		if err := adoptVariant(ctx, s, *d, i == 0, load); err != nil {
 			return nil, err
 		}
 	}
 	return take[0], nil
 }
 
-func adoptVariant(ctx context.Context, s *store, d details, unpack bool) error {
-	here := source{host: "this node"}
+func adoptVariant(ctx context.Context, s *store, d details, unpack bool, load *loadGuard) error {
+	here := source{host: "this node", load: load}
 	claim := append(slices.Clip(d.indexes), d.manifest, d.configD)
 	if !unpack {
 		claim, d.chain = append(claim, d.layers...), nil

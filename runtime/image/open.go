@@ -51,6 +51,8 @@ type Config struct {
 	Mirrors map[string][]string
 	// Exchange, where set, may get blobs from other nodes.
 	Exchange Exchange
+	// Room, where set, frees space for new images, and has loads leave more of it than pulls do.
+	Room Room
 	// Transport, when set, says how to send a request to a registry of this node's or its cluster's; nil: as to any other.
 	Transport func(*http.Request) http.RoundTripper
 	// Logger may be nil.
@@ -70,6 +72,7 @@ type store struct {
 	leases    leases.Manager
 	web       *web
 	exchange  Exchange // nil: blobs come from registries alone
+	room      Room     // may be nil
 	locks     keyLocks
 	flights   flights
 	details   detailCache
@@ -113,7 +116,7 @@ func open(cfg Config) (_ *store, err error) {
 	if err := os.MkdirAll(cfg.Root, 0o700); err != nil {
 		return nil, err
 	}
-	s := &store{root: cfg.Root, log: cfg.Logger.With("component", "image"), web: w, exchange: cfg.Exchange, unpacking: make(chan struct{}, unpackers), sweep: make(chan struct{}, 1),
+	s := &store{root: cfg.Root, room: cfg.Room, log: cfg.Logger.With("component", "image"), web: w, exchange: cfg.Exchange, unpacking: make(chan struct{}, unpackers), sweep: make(chan struct{}, 1),
 		removed: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(s.scope(context.Background()))
 	defer func() {

@@ -32,7 +32,7 @@ func (s *store) publish(ctx context.Context, target ocispec.Descriptor, names ..
 }
 
 func (s *store) publishAs(ctx context.Context, target ocispec.Descriptor, records []string) (digest.Digest, error) {
-	d, err := adopt(ctx, s, target, nil)
+	d, err := adopt(ctx, s, target, nil, nil)
 	if err != nil {
 		return "", err
 	}

@@ -86,6 +86,7 @@ func (s *store) pull(ctx context.Context, named reference.Named, want platforms.
 	if err != nil {
 		return Image{}, err
 	}
+	s.makeRoomForPull(ctx, d.layers)
 	if err := s.assemble(ctx, src, d, report); err != nil {
 		return Image{}, err
 	}
@@ -138,7 +139,7 @@ func (s *store) assemble(ctx context.Context, src source, d *details, report fun
 			cancel(err)
 			return err
 		}
-		if err := s.unpack(ctx, d, i, report); err != nil {
+		if err := s.unpack(ctx, d, i, src.load, report); err != nil {
 			err = fmt.Errorf("layer %s: %w", d.layers[i].Digest, err)
 			cancel(err)
 			return err

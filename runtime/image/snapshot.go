@@ -82,7 +82,7 @@ func ensureUnpacked(ctx context.Context, s *store, manifest ocispec.Descriptor) 
 		return err
 	}
 	defer done()
-	return adoptVariant(ctx, s, *d, true)
+	return adoptVariant(ctx, s, *d, true, nil)
 }
 
 // likeBelow gives the new top directory the attributes of the image's root: overlayfs shows those of the top.

@@ -25,8 +25,8 @@ import (
 const maxReserve = 256 << 20
 
 // unpack extracts layer i of d over those below it, straight into the snapshot's directory: nothing is mounted. What a crash
-// leaves is an unfinished snapshot that nothing refers to.
-func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progress)) (err error) {
+// leaves is an unfinished snapshot that nothing refers to. load is nil unless the layer is from an archive.
+func (s *store) unpack(ctx context.Context, d *details, i int, load *loadGuard, report func(Progress)) (err error) {
 	id, chain, parent := shortID(d.layers[i].Digest), d.chain[i].String(), ""
 	if i > 0 {
 		parent = d.chain[i-1].String()
@@ -51,6 +51,13 @@ func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progr
 			_ = s.snaps.Remove(s.scope(context.WithoutCancel(ctx)), key) // unreferenced: the collector takes it otherwise
 		}
 	}()
+	check := s.checkDisk
+	if load != nil {
+		check = load.check
+		if err := load.admit(ctx, d.layers[i].Size); err != nil {
+			return err
+		}
+	}
 	select {
 	case s.unpacking <- struct{}{}:
 		defer func() { <-s.unpacking }()
@@ -58,7 +65,7 @@ func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progr
 		return context.Cause(ctx)
 	}
 	defer collectSooner()()
-	used, err := s.extract(ctx, d, i, mounts, report)
+	used, err := s.extract(ctx, d, i, mounts, check, report)
 	if err != nil {
 		return err
 	}
@@ -69,7 +76,7 @@ func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progr
 	return nil
 }
 
-func (s *store) extract(ctx context.Context, d *details, i int, mounts []mount.Mount, report func(Progress)) (layer.Usage, error) {
+func (s *store) extract(ctx context.Context, d *details, i int, mounts []mount.Mount, check func() error, report func(Progress)) (layer.Usage, error) {
 	upper, lowers, err := directories(mounts)
 	if err != nil {
 		return layer.Usage{}, err
@@ -87,7 +94,7 @@ func (s *store) extract(ctx context.Context, d *details, i int, mounts []mount.M
 	}
 	defer z.Close()
 
-	options := layer.Options{Lowers: lowers, Check: s.checkDisk, Measure: true}
+	options := layer.Options{Lowers: lowers, Check: check, Measure: true}
 	if d.config.Config.Labels[packed.LabelStack] != "" {
 		// Web servers make ETag and Last-Modified of a file's time. With a fixed one, browsers would never fetch an edited file.
 		now := time.Now()
