@@ -8,6 +8,7 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
+	"github.com/opencontainers/go-digest"
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/prune"
@@ -59,16 +60,11 @@ func (e *Engine) FreeEndedTasks(ctx context.Context, isEnough func() bool) (free
 }
 
 func (e *Engine) freeEndedTasks(ctx context.Context, filter prune.Filter, isEnough func() bool) (freedBytes int64, errs error) {
-	var records []record.Container
-	for _, c := range e.containers.All() {
-		records = append(records, c.Record())
-	}
-
-	for _, r := range prune.EndedTasks(records) {
+	for _, r := range e.endedTasks() {
 		if ctx.Err() != nil || isEnough() {
 			break
 		}
-		if filter.Keeps(r.Config.Labels, r.Created) {
+		if r.State.LayerFreed || filter.Keeps(r.Config.Labels, r.Created) {
 			continue
 		}
 		freed, err := e.freeLayer(ctx, r.ID)
@@ -76,6 +72,39 @@ func (e *Engine) freeEndedTasks(ctx context.Context, filter prune.Filter, isEnou
 		errs = errors.Join(errs, err)
 	}
 	return freedBytes, errs
+}
+
+func (e *Engine) endedTasks() []record.Container {
+	var records []record.Container
+	for _, c := range e.containers.All() {
+		records = append(records, c.Record())
+	}
+	return prune.EndedTasks(records)
+}
+
+// ReleaseImage lets an image go that ended tasks ran or mounted. They lose their files, as by FreeEndedTasks. Their containers stay,
+// with their logs and their hold on volumes.
+func (e *Engine) ReleaseImage(ctx context.Context, id digest.Digest) (errs error) {
+	for _, r := range e.endedTasks() {
+		if snapshots.Uses(ctx, e.cfg.Images, r, id) {
+			errs = errors.Join(errs, e.removeSnapshots(ctx, r.ID))
+		}
+	}
+	return errs
+}
+
+func (e *Engine) removeSnapshots(ctx context.Context, id string) error {
+	c, err := e.containers.Acquire(id)
+	if err != nil {
+		return nil // It was removed meanwhile.
+	}
+	defer c.Op.Unlock()
+
+	r := c.Record()
+	if r.State.Status != container.StateExited {
+		return nil // Somebody has started it by hand.
+	}
+	return snapshots.Remove(ctx, e.cfg.Images, r)
 }
 
 func (e *Engine) freeLayer(ctx context.Context, id string) (freedBytes int64, _ error) {

@@ -19,7 +19,7 @@ func EndedTasks(all []record.Container) (older []record.Container) {
 	hasNewer := map[string]bool{}
 	for _, r := range ended {
 		slot := r.Slot()
-		if hasNewer[slot] && !r.State.LayerFreed {
+		if hasNewer[slot] {
 			older = append(older, r)
 		}
 		hasNewer[slot] = true

@@ -15,6 +15,7 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/mount"
+	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
@@ -82,6 +83,20 @@ func Remove(ctx context.Context, s image.Store, r record.Container) error {
 		err = errors.Join(err, s.RemoveSnapshot(ctx, mountKey(r.ID, i)))
 	}
 	return err
+}
+
+// Uses reports whether a container runs or mounts the image with an ID.
+func Uses(ctx context.Context, s image.Store, r record.Container, id digest.Digest) bool {
+	if r.Image == id.String() {
+		return true
+	}
+
+	for _, m := range spec.ImageMounts(r.HostConfig) {
+		if mounted, err := s.Get(ctx, m.Source); err == nil && mounted.ID == id {
+			return true
+		}
+	}
+	return false
 }
 
 // Empty deletes the files that a container has written to its root filesystem. Unlike Remove it needs no free space.
