@@ -45,6 +45,9 @@ import (
 // ACME is what a node allows for the certificates of routes. The daemon names it here, since it imports no feature.
 type ACME = certificates.Config
 
+// stackVersions tells the clean-up of images, which is no feature, what deploys and rollbacks need.
+var stackVersions = deploy.VersionsToKeep
+
 // addFeatures puts the parts above services together.
 func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Headroom: m.headroom, Log: m.cfg.Logger.With("component", "manager")}

@@ -90,6 +90,8 @@ type Config struct {
 	ACME ACME
 	// OwnProxy takes test requests for this node's proxy; may be nil.
 	OwnProxy diagnose.Inside
+	// AskRegistry is images.Config.AskRegistry; may be nil.
+	AskRegistry func(ctx context.Context, image string, auth []byte) error
 	// OpenPacked is feature.Env.OpenPacked; may be nil.
 	OpenPacked func(ctx context.Context, image string) (io.ReadCloser, error)
 	// Disconnect cuts all accepted connections of a node that was removed or lost its role.
@@ -176,12 +178,14 @@ func New(cfg Config) (*Manager, error) {
 	m.srv.ca.BeforeDemoted(m.awaitOut)
 	m.srv.ca.AskWith(ca.NewExternal(cfg.Certificate))
 	m.srv.members = &membership{m: m}
-	m.srv.images = images.New(images.Config{Store: m.store, Linearize: group{m}.Linearize, Logger: cfg.Logger})
+	m.srv.images = images.New(images.Config{
+		Store: m.store, Linearize: group{m}.Linearize, StackVersions: stackVersions, AskRegistry: cfg.AskRegistry, Logger: cfg.Logger,
+	})
 	m.srv.users = users.New(m.store, group{m}.Linearize)
 	m.headroom = headroom.New(m.store, m.surveyHeadroom)
 	controlConfig := control.Config{
-		Headroom: m.headroom,
-		Store:    m.store, Managers: group{m}, Observer: m.observer, Reaches: m.reaches, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
+		Headroom: m.headroom, CheckReturn: m.srv.images.CheckReturn,
+		Store: m.store, Managers: group{m}, Observer: m.observer, Reaches: m.reaches, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 			load.CheckSpec,

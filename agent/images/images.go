@@ -25,7 +25,7 @@ type Containers interface {
 	ContainerHold(ctx context.Context, ref string) (release func() error, err error)
 }
 
-// Config of a Backend. All members but FindBase, Cluster and Outside are required.
+// Config of a Backend. All members but Removed, FindBase, Cluster and Outside are required.
 type Config struct {
 	Store      image.Store
 	Containers Containers
@@ -33,6 +33,8 @@ type Config struct {
 	Emit func(events.Message)
 	// Announce has a name that a person gave here mean the image in the whole cluster; how is the verb.
 	Announce func(ctx context.Context, name string, target ocispec.Descriptor, how string)
+	// Removed is called when an image is gone, so that the leader does not count on it for a rollback.
+	Removed func()
 	// FindBase is share.Share.FindBase; only FetchBase needs it.
 	FindBase func(ctx context.Context, name string) (*api.ImageNameRecord, error)
 	// Cluster says which images services need. Outside reports whether a registry is none of the cluster's; it is required with Cluster.

@@ -8,12 +8,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/events"
+	"github.com/opencontainers/go-digest"
 
 	"skein/manager/api"
+	"skein/runtime/aligned"
 	store "skein/runtime/image"
 )
 
@@ -34,7 +37,11 @@ type Keeper struct {
 	Named <-chan struct{}
 	// TrimCache brings the build cache down to its bound. It holds the layers of builds too, and by itself is trimmed only once a minute.
 	TrimCache func(context.Context) error
+	// ReleaseImage, when set, has the containers of ended tasks let go of an image.
+	ReleaseImage func(ctx context.Context, id digest.Digest) error
 
+	removing     sync.Mutex           // held by MakeRoom: uploads and Run would each remove what one of them has to
+	usedAtPass   float64              // percent
 	tried        map[string]time.Time // copies, by digest
 	surplusSince map[string]time.Time // failover copies, by digest
 }
@@ -51,6 +58,10 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case <-k.Named:
 			named = true
 		case <-t.C:
+		case <-aligned.After(cleanupEvery):
+			if !k.isFillingUp() {
+				continue
+			}
 		}
 		next, err := k.pass(ctx, named, time.Now())
 		if err != nil && ctx.Err() == nil {
@@ -60,14 +71,21 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
+// isFillingUp reports whether the next pass cannot wait. In a large cluster that is minutes away, and each deploy brings another version.
+func (k *Keeper) isFillingUp() bool {
+	used, err := k.Usage()
+	return err == nil && k.Percent > 0 && used >= max(float64(k.Percent), k.usedAtPass+1)
+}
+
 // pass asks once, and returns when to ask again.
 func (k *Keeper) pass(ctx context.Context, named bool, now time.Time) (time.Duration, error) {
-	if _, _, err := k.Images.Cluster.Images(ctx); err != nil {
-		return keeperEvery, nil // a node without a cluster does not even list its images
-	}
 	used, err := k.Usage()
 	if err != nil {
 		return keeperEvery, err
+	}
+	k.usedAtPass = used
+	if _, _, err := k.Images.Cluster.Images(ctx); err != nil {
+		return keeperEvery, nil // a node without a cluster does not even list its images
 	}
 	list, err := k.Images.Store.List(ctx)
 	if err != nil {
@@ -80,12 +98,15 @@ func (k *Keeper) pass(ctx context.Context, named bool, now time.Time) (time.Dura
 		return keeperEvery, err
 	}
 	if k.Percent > 0 {
-		removed := k.removeOld(ctx, list, reply.Old, used >= float64(k.Percent))
+		removed := k.removeOld(ctx, list, reply.Old)
 		if removed || named && used >= float64(k.Percent-cleanupMargin) {
 			err = k.TrimCache(ctx)
 		}
 	}
 	err = errors.Join(err, k.tidyFailover(ctx, list, reply, now))
+	if len(reply.Old) > 0 || slices.ContainsFunc(reply.Needed, (*api.NeededImage).GetForRollback) {
+		k.MakeRoom(ctx, 0, 0)
+	}
 	if reply.Copy != nil {
 		k.fetch(ctx, reply.Copy)
 		return 0, err
@@ -93,31 +114,35 @@ func (k *Keeper) pass(ctx context.Context, named bool, now time.Time) (time.Dura
 	return cmp.Or(time.Duration(reply.AgainNanos), keeperEvery), err
 }
 
-// removeOld removes the old images that have no name any more, and with a full disk as many of the others as it takes.
-func (k *Keeper) removeOld(ctx context.Context, list []store.Image, old []*api.OldImage, full bool) (removed bool) {
+// removeOld removes the old images that have no name any more. The others wait for MakeRoom.
+func (k *Keeper) removeOld(ctx context.Context, list []store.Image, old []*api.OldImage) (removed bool) {
 	for _, o := range oldImages(list, old) {
 		if len(k.Named) > 0 { // a build may have made one of them again: ask anew
 			break
 		}
-		used, err := k.Usage()
-		full = full && err == nil && used >= float64(k.Percent-cleanupMargin)
-		if o.named && !full || k.spares(ctx, o.Image) {
-			continue
+		if !o.named && !k.spares(ctx, o.Image) && k.remove(ctx, o, "removed an old image that no service or kept revision needs") {
+			removed = true
 		}
-		untagged, _, err := store.RemoveUnchanged(ctx, k.Images.Store, o.Image)
-		if err != nil {
-			k.Logger.Debug("an old image stays", "image", o.ID, "err", err)
-			continue
-		}
-		removed = true
-		for _, name := range untagged {
-			k.Images.emitImage(o.ID.String(), name, events.ActionUnTag)
-		}
-		k.Images.emitImage(o.ID.String(), o.ID.String(), events.ActionDelete)
-		k.Logger.Info("removed an old image that no service or kept revision needs", "image", o.ID, "names", strings.Join(o.names, ", "),
-			"disk in use", fmt.Sprintf("%.0f%%", used))
 	}
 	return removed
+}
+
+// remove reports whether the image is gone, and then logs the message.
+func (k *Keeper) remove(ctx context.Context, o oldImage, message string) bool {
+	untagged, _, err := store.RemoveUnchanged(ctx, k.Images.Store, o.Image)
+	if err != nil {
+		k.Logger.Debug("an old image stays", "image", o.ID, "err", err)
+		return false
+	}
+
+	for _, name := range untagged {
+		k.Images.emitImage(o.ID.String(), name, events.ActionUnTag)
+	}
+	k.Images.emitImage(o.ID.String(), o.ID.String(), events.ActionDelete)
+
+	used, _ := k.Usage() // only for the log
+	k.Logger.Info(message, "image", o.ID, "names", strings.Join(o.names, ", "), "disk in use", fmt.Sprintf("%.0f%%", used))
+	return true
 }
 
 type oldImage struct {

@@ -137,8 +137,8 @@ func TestOldImagesAreRemoved(t *testing.T) {
 	pass("with space", "app:a1")
 	used = 90
 	pass("with a full disk", "")
-	if trims != 2 || !slices.Contains(w.events, "image delete") {
-		t.Errorf("the cache was trimmed %d times, want 2; events %q", trims, w.events)
+	if trims != 3 || !slices.Contains(w.events, "image delete") { // after each removal, and before the one for space
+		t.Errorf("the cache was trimmed %d times, want 3; events %q", trims, w.events)
 	}
 
 	listed := w.made("again:1", "built again")

@@ -40,6 +40,9 @@ func (b *Backend) ImageTag(ctx context.Context, ref, newRef string) error {
 
 func (b *Backend) emitImage(id, name string, action events.Action) {
 	b.emit(events.ImageEventType, action, id, map[string]string{"name": name})
+	if action == events.ActionDelete && b.Removed != nil {
+		b.Removed()
+	}
 }
 
 // ImageRemove implements dockerapi.Images: it takes a name away, and the image with its last one.

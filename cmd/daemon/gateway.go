@@ -22,7 +22,7 @@ import (
 // newGateway makes this node's API, Docker's routes and Skein's own, and puts the gateway in front of it.
 func (d *daemon) newGateway() *gateway.Gateway {
 	log := d.log.With("component", "api")
-	login := share.Login{Images: d.images, Credential: d.cluster.RegistryAuth}
+	login := d.login()
 	named := d.share.Named(login, share.History{LocalTag: d.images.LocalTag, Control: d.cluster.Control})
 	verifying := d.share.Verifying(d.member, images.Origin{Login: login, Store: d.store})
 	docker := dockerapi.New(dockerapi.Config{

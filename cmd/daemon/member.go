@@ -33,7 +33,7 @@ func (d *daemon) newMember() *member.Member {
 	cfg := member.Config{
 		Hostname: d.cfg.Hostname, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr, DataPathAddr: d.cfg.DataPathAddr,
 		Reserve: d.cfg.reserve, ResticDir: d.cfg.resticDir(), ACME: d.cfg.acme(), Events: d.engine.Bus.ClusterEvent, Logger: d.log,
-		OpenPacked: d.openPacked,
+		AskRegistry: d.login().Has, OpenPacked: d.openPacked,
 	}
 	return member.New(cfg, d.cluster, member.Node{
 		Tasks:      d.tasks,

@@ -31,6 +31,7 @@ import (
 	"skein/agent/volumes/standby"
 	"skein/cmd/daemon/member"
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/overlay"
 	"skein/overlay/wg"
 	"skein/runtime"
@@ -59,6 +60,7 @@ type daemon struct {
 	standbys   *standby.Server
 	leases     *lease.Server
 	builder    builder
+	keeper     *images.Keeper
 	proxy      *proxy.Proxy
 	monitor    *monitor
 	member     *member.Member
@@ -112,6 +114,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer d.builder.Close()
+	d.keeper = d.newKeeper()
 	d.proxy = proxy.New(proxy.Config{
 		Network: d.engine.Networks, Store: d.supervisor, HostInfo: d.network.Facts, DialPage: d.cluster.DialPage, Logger: d.log.With("component", "proxy"),
 		Silent: d.network.Silent, Conditions: d.conditions.Current,
@@ -131,7 +134,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 func (d *daemon) openStore() (image.Store, error) {
 	store, err := images.OpenStore(image.Config{
 		Root: d.cfg.imagesDir(), Exchange: d.share, Insecure: d.cfg.Insecure, Certs: registryCerts, Mirrors: mirrors(d.cfg.Mirrors),
-		Transport: d.registryTransport, Logger: d.log,
+		Transport: d.registryTransport, Room: diskRoom{d}, Logger: d.log,
 	}, buildDir(d.cfg.StateDir), d.log)
 	if err != nil {
 		return nil, err
@@ -145,6 +148,15 @@ func (d *daemon) openStore() (image.Store, error) {
 		Arriving: func(blob digest.Digest) (*os.File, error) { return image.Arriving(store, blob) },
 	})
 	return store, nil
+}
+
+// diskRoom lets the store ask the keeper, which stands on that store and so is made after it.
+type diskRoom struct{ d *daemon }
+
+func (r diskRoom) KeptFree(diskSize int64) int64 { return backup.KeptFree(diskSize, r.d.cfg.reserve) }
+
+func (r diskRoom) MakeRoom(ctx context.Context, bytes, missing int64) bool {
+	return r.d.keeper.MakeRoom(ctx, bytes, missing)
 }
 
 // registryTransport lets the store pull from the node's registry, which stands on that store and so is made after it.
@@ -210,9 +222,13 @@ func (d *daemon) newBackups(secrets *secretfiles.Store) *backups.Server {
 func (d *daemon) newImages() (*images.Backend, error) {
 	return images.New(images.Config{
 		Store: d.store, Containers: d.engine.API(), Emit: d.engine.Bus.ClusterEvent,
-		Announce: d.share.SetName, FindBase: d.share.FindBase, Cluster: d.cluster, Outside: d.registry.IsOutside,
+		Announce: d.share.SetName, Removed: d.share.Changed, FindBase: d.share.FindBase, Cluster: d.cluster, Outside: d.registry.IsOutside,
 		MountPoint: files.IsMountPoint, Logger: d.log.With("component", "images"),
 	})
+}
+
+func (d *daemon) login() share.Login {
+	return share.Login{Images: d.images, Credential: d.cluster.RegistryAuth}
 }
 
 // newKeeper returns what keeps the cluster's own images, with the clean-up of all others.
@@ -227,6 +243,6 @@ func (d *daemon) newKeeper() *images.Keeper {
 	}
 	return &images.Keeper{
 		Cleanup: cleanup, TakesCopies: !d.cfg.NoCopies, Capacity: images.DiskCapacity(d.cfg.imagesDir()),
-		Named: d.share.NameSet(), TrimCache: d.builder.Trim,
+		Named: d.share.NameSet(), TrimCache: d.builder.Trim, ReleaseImage: d.engine.ReleaseImage,
 	}
 }

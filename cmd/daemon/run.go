@@ -116,11 +116,10 @@ func (d *daemon) serve(told context.Context) error {
 		}
 		d.log.Info("ready", "socket", d.cfg.Socket, "hostname", d.cfg.Hostname)
 		notify("READY=1")
-		keeper := d.newKeeper()
 		if d.cfg.ImageCleanup != 0 {
-			g.Go(func() error { return ended("images", keeper.Cleanup.Run(ctx)) })
+			g.Go(func() error { return ended("images", d.keeper.Cleanup.Run(ctx)) })
 		}
-		g.Go(func() error { return ended("images", keeper.Run(ctx)) })
+		g.Go(func() error { return ended("images", d.keeper.Run(ctx)) })
 		return ended("api", d.serveAPI(ctx, l))
 	})
 	g.Go(func() error {

@@ -185,6 +185,17 @@ func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest
 	return nil, nil
 }
 
+// findRevision returns nil for a revision that is not kept.
+func findRevision(tx store.ReadTx, serviceID string, number uint64) (found *api.Revision) {
+	tx.Revisions(serviceID, func(r *api.Revision) bool {
+		if r.Number == number {
+			found = r
+		}
+		return r.Number > number
+	})
+	return found
+}
+
 // rolledBack is the write of the earlier spec that a request asks for. Other services that take over policies of volumes are
 // written to tx.
 func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.UpdateRequest) (put *api.Change, warnings []string, _ error) {
@@ -202,13 +213,7 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 		which = fmt.Sprintf("revision %d", to)
 		note = revisionnote.ManualRollbackPrefix + which
 	case to != 0:
-		var found *api.Revision
-		tx.Revisions(old.Id, func(r *api.Revision) bool {
-			if r.Number == to {
-				found = r
-			}
-			return r.Number > to
-		})
+		found := findRevision(tx, old.Id, to)
 		if found == nil {
 			return nil, nil, noRevision(old, to)
 		}

@@ -72,6 +72,8 @@ type Config struct {
 	Reaches func(context.Context, *store.Node) bool
 	// Checks refuse specs that later parts cannot carry out: modes, placement.
 	Checks []func(*swarm.ServiceSpec) error
+	// CheckReturn refuses a rollback by hand whose images are gone: see images.Server.CheckReturn. May be nil.
+	CheckReturn func(ctx context.Context, current, earlier *swarm.ServiceSpec, auth []byte) error
 	// CallerChecksServers is for a plan, which calls volumes.CheckServers for its whole stack: one service may hand a database to another.
 	CallerChecksServers bool
 	// Clouds gets credentials for registries that take only short-lived ones; nil: for none.

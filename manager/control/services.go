@@ -157,6 +157,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkImagesOfRollback(ctx, r); err != nil {
+		return nil, err
+	}
 	facts := s.portFacts(ctx, spec, s.addedPorts(r.Ref, spec))
 	ctx, ofMemory := s.weighUpdate(ctx, r.Ref, spec)
 	var name string
@@ -198,7 +201,6 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			err = s.checkServers(tx, lineage.DecodeSpec(put.GetPutService().GetSpecJson()))
 		} else {
 			put, warnings, err = s.rolledBack(tx, old, r)
-			warnings = append(warnings, images.NotKept(tx, old, put.GetPutService().GetSpecJson())...)
 		}
 		if err != nil {
 			return err

@@ -233,7 +233,7 @@ func checkDisk(host string, d checkup.Disk, fullAt int) []Finding {
 	}
 
 	if d.RollbackBytes > 0 {
-		f = f.With(fmt.Sprintf(`images for rollbacks take %s: a prune keeps them, and "skein rmi --force" deletes one of those in "skein images --all"`, printable.Bytes(d.RollbackBytes)))
+		f = f.With(fmt.Sprintf("images for rollbacks take %s, which a prune keeps", printable.Bytes(d.RollbackBytes)))
 	}
 	return []Finding{f}
 }

@@ -18,6 +18,10 @@ type catalog struct {
 	needed  map[string]need      // by digest; by tag where a spec has no digest
 	own     map[string]*ownImage // by digest
 	toCopy  []need               // the needed ones among them, current ones first
+	// histories has, by digest, the kept revisions that name an image.
+	histories map[string][]history
+	// lastWritten has the time of the newest revision of each stack and service.
+	lastWritten map[versioned]time.Time
 }
 
 // ownImage is an image that was made in the cluster.
@@ -34,6 +38,8 @@ type ownImage struct {
 // a release that kept no records.
 func readCatalog(tx store.ReadTx, needs *memo[[]need], decoded *memo[record]) *catalog {
 	c := &catalog{version: tx.Version(), needed: map[string]need{}, own: map[string]*ownImage{}}
+	c.histories = map[string][]history{}
+	c.lastWritten = map[versioned]time.Time{}
 	decoded.turn()
 	tx.EachDocument(records.ID(""), func(d *api.Document) bool {
 		digest, version := strings.TrimPrefix(d.Id, records.ID("")), d.Meta.GetVersion()
@@ -68,6 +74,11 @@ func (c *catalog) add(n need, name *store.ImageName) {
 		c.needed[n.tag] = cmp.Or(c.needed[n.tag], n)
 		n.digest = name.GetDigest()
 	}
+	if n.isOfHistory() {
+		c.histories[n.digest] = append(c.histories[n.digest], n.history)
+		c.lastWritten[n.history.of] = later(c.lastWritten[n.history.of], n.history.written)
+	}
+
 	_, seen := c.needed[n.digest]
 	if seen || n.digest == "" {
 		return
@@ -108,6 +119,47 @@ func (c *catalog) need(h *api.HeldImage) (need, bool) {
 		}
 	}
 	return need{}, false
+}
+
+// isOnlyInHistories reports whether nothing but kept revisions names an image of a node, under any of its names.
+func (c *catalog) isOnlyInHistories(h *api.HeldImage) bool {
+	if !c.needed[h.Digest].isOfHistory() {
+		return false
+	}
+
+	// A spec may have a tag without a digest, or one platform of an image. Skein cannot tell which of such specs a rollback returns to.
+	return !slices.ContainsFunc(h.Aliases, func(alias string) bool {
+		_, isNeeded := c.needed[alias]
+		return isNeeded && alias != h.Digest
+	})
+}
+
+// lastUse is when an image was last made, named or deployed.
+func (c *catalog) lastUse(digest string) time.Time {
+	last := c.own[digest].Named
+	for _, revision := range c.histories[digest] {
+		last = later(last, revision.written)
+	}
+	return last
+}
+
+// awaitsDeploy reports whether an old version has been made again, and nothing was deployed since. Somebody has undone an edit then, and
+// is about to deploy the result.
+func (c *catalog) awaitsDeploy(digest string, now time.Time) bool {
+	named := c.own[digest].Named
+	for _, revision := range c.histories[digest] {
+		if !c.lastWritten[revision.of].Before(named) {
+			return false
+		}
+	}
+	return now.Sub(named) < unusedFor
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 // unused reports whether nothing needs an image and no name means it.

@@ -3,7 +3,7 @@
 //
 // Names are objects of the store. Who has what is in the leader's memory alone: nodes report it anew to each leader. Per blob the leader tells
 // one node at a time to fetch it from the registry, the others to take it from that one while it arrives. A node that is no manager gets an
-// image only if it has a task that needs it, or was asked to pull or keep it. It moves no bytes and never speaks to a registry. Who uses it: package
+// image only if it has a task that needs it, or was asked to pull or keep it. It moves no bytes, and leaves registries to its node. Who uses it: package
 // manager registers it; agent/images/share is the other side.
 package images
 
@@ -31,13 +31,18 @@ const (
 	maxPermits   = 100_000
 )
 
-// Config of a Server. Store and Linearize are required.
+// Config of a Server. Store, Linearize and StackVersions are required.
 type Config struct {
 	Store *store.Store
 	// Linearize returns when reads of the store see everything that was acknowledged before the call.
 	Linearize func(context.Context) error
-	Now       func() time.Time
-	Logger    *slog.Logger
+	// StackVersions comes from the deploys, which import this package.
+	StackVersions StackVersions
+	// AskRegistry is the node's. Without it, a rollback is refused only for its bound folders.
+	AskRegistry AskRegistry
+
+	Now    func() time.Time
+	Logger *slog.Logger
 }
 
 // Server implements api.ImagesServer.

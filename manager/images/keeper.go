@@ -40,6 +40,18 @@ type report struct {
 	offer  *api.CopyOffer
 }
 
+// takes reports whether the node would fetch a copy of an image. r may be nil.
+func (r *report) takes(n need, size int64) bool {
+	if r == nil || !r.offer.GetTakesCopies() || slices.Contains(r.offer.Except, n.digest) {
+		return false
+	}
+
+	// Nodes take copies on disks that are full enough to remove old versions, and would fetch and remove those in turns.
+	return !n.isOfHistory() || r.hasRoomFor(size)
+}
+
+func (r *report) hasRoomFor(size int64) bool { return r.offer.GetTakesCopies() && r.offer.Room > size }
+
 func newKeeper(now time.Time) *keeper {
 	return &keeper{began: now, reports: map[string]*report{}}
 }
@@ -87,7 +99,8 @@ func (k *keeper) held(node, digest string) *api.HeldImage {
 func isReady(n *store.Node) bool { return n.GetStatus().GetState() == "ready" }
 
 // judge says which of a node's images are needed, and which are old. Of any other it says nothing.
-func (k *keeper) judge(r *api.SyncImagesRequest, now time.Time) (needed []*api.NeededImage, old []*api.OldImage) {
+// An old version is both: a prune leaves it, and a full disk does not.
+func (k *keeper) judge(r *api.SyncImagesRequest, expendable *expendables, now time.Time) (needed []*api.NeededImage, old []*api.OldImage) {
 	own := k.catalog.own
 	for _, h := range r.Images {
 		n, isNeeded := k.catalog.need(h)
@@ -96,11 +109,16 @@ func (k *keeper) judge(r *api.SyncImagesRequest, now time.Time) (needed []*api.N
 		case isNeeded && (img != nil || !h.Pulled || n.stopped && !h.Leaving):
 			elsewhere := h.Leaving && slices.ContainsFunc(k.nodes, func(o *store.Node) bool { return isReady(o) && k.held(o.Id, h.Digest) != nil })
 			needed = append(needed, &api.NeededImage{Digest: h.Digest, By: n.by, Elsewhere: elsewhere, ForRollback: !n.current})
+
+			// A node that is about to remove images makes no offer. Routine reports are not worth working out every rollback.
+			if r.Offer == nil && expendable.has(r.NodeId, h) {
+				old = append(old, &api.OldImage{Digest: h.Digest, Names: img.Names, Named: true})
+			}
 		case !isNeeded && img != nil && k.isOld(r.NodeId, h.Digest, now):
 			old = append(old, &api.OldImage{Digest: h.Digest, Names: img.Names, Named: img.named && !k.isCopy(r.NodeId, h.Digest)})
 		}
 	}
-	slices.SortFunc(old, func(a, b *api.OldImage) int { return own[a.Digest].Named.Compare(own[b.Digest].Named) })
+	slices.SortFunc(old, func(a, b *api.OldImage) int { return k.catalog.lastUse(a.Digest).Compare(k.catalog.lastUse(b.Digest)) })
 	return needed, old
 }
 
@@ -110,11 +128,17 @@ func (k *keeper) isCopy(node, digest string) bool {
 	return node != origin && k.held(origin, digest) != nil
 }
 
+// isIrreplaceable reports whether a node's image is more than the result of a build, and may exist nowhere else. Of such an image only
+// the copies go, and only while the original is there.
+func (k *keeper) isIrreplaceable(node, digest string) bool {
+	img := k.catalog.own[digest]
+	return (!img.Built || img.chosen) && !k.isCopy(node, digest)
+}
+
 // isOld reports whether a node may remove an image of the cluster that nothing needs.
 func (k *keeper) isOld(node, digest string, now time.Time) bool {
 	img := k.catalog.own[digest]
-	// What is more than the result of a build may exist nowhere else: only its copies go, and only while the original is there.
-	if (!img.Built || img.chosen) && !k.isCopy(node, digest) {
+	if k.isIrreplaceable(node, digest) {
 		return false
 	}
 	if img.named {
@@ -158,13 +182,18 @@ func (k *keeper) platforms(ready []*store.Node, digest string) (all []string) {
 
 // takers chooses the nodes that are to get an image. Those that could run it come first, then managers, since they may have any image.
 func (k *keeper) takers(ready []*store.Node, n need, platforms []string) (takers []*store.Node) {
+	var size int64
+	for _, node := range ready {
+		size = max(size, k.held(node.Id, n.digest).GetSize())
+	}
+
 	missing := wantedCopies
 	for _, node := range ready {
 		r, h := k.reports[node.Id], k.held(node.Id, n.digest)
 		switch {
 		case h != nil && len(h.Platforms) >= len(platforms):
 			missing--
-		case r != nil && r.offer.GetTakesCopies() && !slices.Contains(r.offer.Except, n.digest):
+		case r.takes(n, size):
 			takers = append(takers, node)
 		}
 		if missing == 0 {

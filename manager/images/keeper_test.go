@@ -30,12 +30,16 @@ type fleet struct {
 	has   map[string][]string // images by node that is up
 	words map[string]string   // by digest
 	full  string              // a node that takes no copies
+	tight string              // a node that takes copies, but has no room to spare
+
+	stackVersions []*swarm.ServiceSpec // of every stack
 }
 
 func newFleet(t *testing.T, nodes ...string) *fleet {
 	f := &fleet{t: t, store: storetest.NewCluster(t, nil), now: time.Now(), has: map[string][]string{}, words: map[string]string{}}
 	f.Server = New(Config{Store: f.store, Logger: slog.New(slog.DiscardHandler),
-		Linearize: func(context.Context) error { return nil }, Now: func() time.Time { return f.now }})
+		Linearize: func(context.Context) error { return nil }, Now: func() time.Time { return f.now },
+		StackVersions: func(store.ReadTx, string) []*swarm.ServiceSpec { return f.stackVersions }})
 	for _, n := range nodes {
 		f.node(n, "ready")
 	}
@@ -86,7 +90,17 @@ func (f *fleet) service(name, image string) {
 // sync reports a node's images. Those whose word begins with "hub" are from a registry.
 func (f *fleet) sync(node string, leaving ...string) *api.SyncImagesReply {
 	f.t.Helper()
-	r := &api.SyncImagesRequest{NodeId: node, Offer: &api.CopyOffer{TakesCopies: node != f.full}}
+	offer := &api.CopyOffer{TakesCopies: node != f.full}
+	if node != f.tight {
+		offer.Room = 1 << 30
+	}
+	return f.report(node, offer, leaving...)
+}
+
+// report has no offer if the node is about to remove images.
+func (f *fleet) report(node string, offer *api.CopyOffer, leaving ...string) *api.SyncImagesReply {
+	f.t.Helper()
+	r := &api.SyncImagesRequest{NodeId: node, Offer: offer}
 	for _, word := range f.has[node] {
 		r.Images = append(r.Images, &api.HeldImage{Digest: f.digest(word), Platforms: []string{"linux/amd64"}, Pulled: strings.HasPrefix(word, "hub"), Leaving: slices.Contains(leaving, word)})
 	}
@@ -199,14 +213,6 @@ func TestOldBuilds(t *testing.T) {
 
 		storetest.Commit(t, f.store, stackRevisions.Put("shop.1", stackRevision{map[string]struct{ Spec *swarm.ServiceSpec }{"web": {specOf("app@" + f.digest("v1"))}}}))
 		f.expect(c.what+", and a stack's revision", "m2", "+v1")
-		f.store.View(func(tx store.ReadTx) {
-			for v, want := range map[string]int{"v2": 1, "v3": 0} {
-				spec, _ := json.Marshal(specOf(fmt.Sprintf(c.tag, v) + "@" + f.digest(v)))
-				if got := NotKept(tx, tx.Service("web"), spec); len(got) != want {
-					t.Errorf("%s: a rollback to %s warns %q", c.what, v, got)
-				}
-			}
-		})
 	}
 }
 

@@ -32,9 +32,24 @@ func (s *Server) OnlyOn(nodeID string) (names []string, _ error) {
 			isWhole := copied != nil && len(copied.Platforms) >= len(own.GetPlatforms())
 			return other.Id != nodeID && isReady(other) && isWhole
 		})
-		if mayHaveIt && !isElsewhere {
+		if mayHaveIt && !isElsewhere && (!n.isOfHistory() || k.hasRoomElsewhere(nodeID, own.GetSize())) {
 			names = append(names, n.repository+"@"+n.digest)
 		}
 	}
 	return names, nil
+}
+
+// hasRoomElsewhere reports whether another node will copy an old version. A removal that waited for a full disk to take one would never end.
+func (k *keeper) hasRoomElsewhere(nodeID string, size int64) bool {
+	for _, other := range k.nodes {
+		if other.Id == nodeID || !isReady(other) {
+			continue
+		}
+
+		r := k.reports[other.Id]
+		if r == nil || r.hasRoomFor(size) {
+			return true
+		}
+	}
+	return false
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -41,6 +42,28 @@ type need struct {
 	current bool   // tasks may be started from it at any time
 	// stopped says that no task keeps the image on its node, and that its registry may have dropped it by the start.
 	stopped bool
+
+	// history is set if the image may be needed only for a rollback to a chosen revision.
+	history history
+}
+
+// history is a kept revision of a stack or of a service. The zero value is none.
+type history struct {
+	of      versioned
+	written time.Time
+}
+
+// versioned is a stack or a service.
+type versioned struct{ stack, serviceID string }
+
+func (n need) isOfHistory() bool { return n.history != history{} }
+
+// inHistory marks needs as those of a kept revision.
+func inHistory(needs []need, revision history) []need {
+	for i := range needs {
+		needs[i].history = revision
+	}
+	return needs
 }
 
 func needsOf(spec *swarm.ServiceSpec, by string, current bool) (out []need) {
@@ -50,13 +73,12 @@ func needsOf(spec *swarm.ServiceSpec, by string, current bool) (out []need) {
 	return out
 }
 
-// keptByService lists the images of a service, of its tasks and of its recent history.
+// keptByService lists the images of a service, of its previous spec and of its recent history.
 func keptByService(tx store.ReadTx, svc *store.Service) []need {
 	out := needsOf(svc.Spec, "service "+svc.Name, true)
 	by := "an earlier revision of service " + svc.Name
-	for _, spec := range svc.Revs {
-		out = append(out, needsOf(spec, by, false)...)
-	}
+	out = append(out, needsOf(svc.Previous, by, false)...)
+
 	versions, seen := map[string]bool{}, 0
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
 		var spec swarm.ServiceSpec
@@ -64,11 +86,25 @@ func keptByService(tx store.ReadTx, svc *store.Service) []need {
 		version := strings.Join(api.ImagesOf(&spec), " ")
 		if !versions[version] {
 			versions[version] = true
-			out = append(out, needsOf(&spec, by, false)...)
+			out = append(out, inHistory(needsOf(&spec, by, false), history{of: versioned{serviceID: svc.Id}, written: time.Unix(0, r.Created)})...)
 		}
 		seen++
 		return len(versions) < keptVersions && seen < keptHistory
 	})
+	return out
+}
+
+// needsOfTasks lists the images of a service's tasks that are of earlier revisions. Most of those have ended.
+func needsOfTasks(tx store.ReadTx, svc *store.Service, m *memo[[]need]) (out []need) {
+	by := "an earlier revision of service " + svc.Name
+
+	for number, spec := range svc.Revs {
+		if number == svc.Revision {
+			continue
+		}
+		decode := func() []need { return inHistory(needsOf(spec, by, false), history{of: versioned{serviceID: svc.Id}}) }
+		out = append(out, m.get("tasks of "+svc.Id, number, decode)...)
+	}
 	return out
 }
 
@@ -95,32 +131,55 @@ func (m *memo[T]) get(id string, version uint64, decode func() T) T {
 	return v
 }
 
-// readNeeds lists all images that services and the kept revisions of stacks name, the current ones first.
+// readNeeds lists all images that services and the kept revisions of stacks name: the current ones first, and those of histories last.
 func readNeeds(tx store.ReadTx, m *memo[[]need]) (all []need) {
 	m.turn()
 	all = needsOfStopped(tx) // The first need of an image counts.
 	for _, svc := range tx.Services() {
 		all = append(all, m.get(svc.Id, svc.Revision, func() []need { return keptByService(tx, svc) })...)
+		all = append(all, needsOfTasks(tx, svc, m)...)
 	}
-	for _, c := range []store.Collection[stackRevision]{stackRevisions, stackFallbacks} {
-		tx.EachDocument(c.ID(""), func(d *api.Document) bool {
-			name := strings.TrimPrefix(d.Id, c.ID(""))
-			needs := m.get(d.Id, d.Meta.GetVersion(), func() (out []need) {
-				for _, svc := range c.Get(tx, name).Value.Services {
-					out = append(out, needsOf(svc.Spec, "a rollback to "+name, false)...)
-				}
-				return out
-			})
-			for _, n := range needs {
-				if c != stackRevisions || !packed.IsImage(n.repository) || !isPurged(tx, name) {
-					all = append(all, n)
-				}
-			}
-			return true
-		})
-	}
-	slices.SortStableFunc(all, func(a, b need) int { return trueFirst(a.current, b.current) })
+	all = append(all, needsOfFallbacks(tx, m)...)
+	all = append(all, needsOfStackRevisions(tx, m)...)
+
+	slices.SortStableFunc(all, func(a, b need) int {
+		return cmp.Or(trueFirst(a.current, b.current), trueFirst(!a.isOfHistory(), !b.isOfHistory()))
+	})
 	return all
+}
+
+func needsOfFallbacks(tx store.ReadTx, m *memo[[]need]) (all []need) {
+	tx.EachDocument(stackFallbacks.ID(""), func(d *api.Document) bool {
+		stack := strings.TrimPrefix(d.Id, stackFallbacks.ID(""))
+		all = append(all, m.get(d.Id, d.Meta.GetVersion(), func() []need { return stackFallbacks.Get(tx, stack).Value.needs(stack) })...)
+		return true
+	})
+	return all
+}
+
+func needsOfStackRevisions(tx store.ReadTx, m *memo[[]need]) (all []need) {
+	tx.EachDocument(stackRevisions.ID(""), func(d *api.Document) bool {
+		name := strings.TrimPrefix(d.Id, stackRevisions.ID(""))
+		needs := m.get(d.Id, d.Meta.GetVersion(), func() []need {
+			stack, _ := project.ParseID(name)
+			return inHistory(stackRevisions.Get(tx, name).Value.needs(name), history{of: versioned{stack: stack}, written: time.Unix(0, d.Meta.GetUpdated())})
+		})
+
+		for _, n := range needs {
+			if !packed.IsImage(n.repository) || !isPurged(tx, name) {
+				all = append(all, n)
+			}
+		}
+		return true
+	})
+	return all
+}
+
+func (r stackRevision) needs(name string) (out []need) {
+	for _, svc := range r.Services {
+		out = append(out, needsOf(svc.Spec, "a rollback to "+name, false)...)
+	}
+	return out
 }
 
 // isPurged reports whether a stack was removed with its data after a revision. Its history stays then, but not its project files.

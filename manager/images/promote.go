@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/opencontainers/go-digest"
-
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
@@ -49,25 +47,4 @@ func Promote(tx store.WriteTx, image project.BuiltImage, from, to string, names 
 
 	tx.Add(records.Put(image.Digest, doc.Value))
 	return nil
-}
-
-// IsAvailable reports whether a node that is up has an image, or may have it and has not reported to this leader yet.
-func (s *Server) IsAvailable(image string) bool {
-	holders := s.holders(digest.Digest(image))
-
-	s.mu.Lock()
-	k := s.keeper
-	s.mu.Unlock()
-
-	var nodes []*store.Node
-	s.cfg.Store.View(func(tx store.ReadTx) { nodes = tx.Nodes() })
-
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	isNewLeader := s.cfg.Now().Sub(k.began) < firstReports
-	return slices.ContainsFunc(nodes, func(n *store.Node) bool {
-		awaitsReport := isNewLeader && k.reports[n.Id] == nil
-		hasIt := slices.Contains(holders, n.Id) || k.held(n.Id, image) != nil
-		return awaitsReport || hasIt && isReady(n)
-	})
 }

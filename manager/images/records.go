@@ -2,14 +2,11 @@ package images
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/distribution/reference"
-	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/store"
@@ -94,24 +91,6 @@ func parseName(image string) (out imageName) {
 		out.tag = named.Name() + ":" + tagged.Tag()
 	}
 	return out
-}
-
-// NotKept warns of the images of a revision that were made in the cluster and that it has not kept, before a service returns to it.
-func NotKept(tx store.ReadTx, svc *store.Service, specJSON []byte) (warnings []string) {
-	var spec swarm.ServiceSpec
-	if json.Unmarshal(specJSON, &spec) != nil {
-		return nil
-	}
-	kept := keptByService(tx, svc)
-	for _, image := range api.ImagesOf(&spec) {
-		n := parseName(image)
-		if n.digest == "" || tx.ImageName(n.tag) == nil || slices.ContainsFunc(kept, func(k need) bool { return k.imageName == n }) {
-			continue
-		}
-		warnings = append(warnings, fmt.Sprintf("image %s is older than the %d that the cluster keeps for service %s, and may have been removed: "+
-			"if tasks cannot get it, build it again", image, keptVersions, svc.Name))
-	}
-	return warnings
 }
 
 // FindBaseImage says which recorded image a build gets for a name, with a tag or a digest. It refuses one that the policy would not let run.

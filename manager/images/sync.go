@@ -56,20 +56,22 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 	defer k.mu.Unlock()
 	now := s.cfg.Now()
 	var nodeIndex uint32
+	reply := &api.SyncImagesReply{}
 	err := s.cfg.Store.View(func(tx store.ReadTx) {
 		k.read(tx, now)
 		k.readFailover(tx, now)
 		if node := tx.Node(r.NodeId); node != nil {
 			nodeIndex = node.Index
 		}
+
+		k.take(r, now)
+		k.adopt(r)
+		reply.Needed, reply.Old = k.judge(r, &expendables{keeper: k, tx: tx, stackVersions: s.cfg.StackVersions, now: now}, now)
 	})
 	if err != nil {
 		return nil, nil, err // nobody knows which images are needed
 	}
-	k.take(r, now)
-	k.adopt(r)
-	reply := &api.SyncImagesReply{AgainNanos: int64(aligned.NextTurn(syncPeriod(len(k.nodes)), nodeIndex))}
-	reply.Needed, reply.Old = k.judge(r, now)
+	reply.AgainNanos = int64(aligned.NextTurn(syncPeriod(len(k.nodes)), nodeIndex))
 	if r.Offer == nil {
 		return reply, nil, nil
 	}

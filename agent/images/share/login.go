@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 
 	"github.com/moby/moby/api/types/jsonstream"
@@ -20,6 +21,19 @@ type Credential func(ctx context.Context, image string) (*registry.AuthConfig, e
 type Login struct {
 	dockerapi.Images
 	Credential
+}
+
+// Has returns nil if an image's registry has it. stored is a service's credential as managers keep it, and may be empty.
+func (i Login) Has(ctx context.Context, ref string, stored []byte) error {
+	var own registry.AuthConfig
+	if len(stored) > 0 {
+		if err := json.Unmarshal(stored, &own); err != nil {
+			return err
+		}
+	}
+
+	_, err := i.Distribution(ctx, ref, &own)
+	return err
 }
 
 // Distribution says what an image is in its registry. It hands out no content, so every caller may use the cluster's login.

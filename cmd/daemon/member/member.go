@@ -44,13 +44,14 @@ type Config struct {
 	Hostname string
 	// The daemon's flags; what a request to init or join says comes first.
 	ListenAddr, AdvertiseAddr, DataPathAddr string
-	// Reserve, ResticDir, ACME, OpenPacked and Events are for the manager, see manager.Config.
-	Reserve    int64
-	ResticDir  string
-	ACME       manager.ACME
-	Events     func(events.Message)
-	OpenPacked func(ctx context.Context, image string) (io.ReadCloser, error)
-	Logger     *slog.Logger
+	// Reserve, ResticDir, ACME, AskRegistry, OpenPacked and Events are for the manager, see manager.Config.
+	Reserve     int64
+	ResticDir   string
+	ACME        manager.ACME
+	Events      func(events.Message)
+	AskRegistry func(ctx context.Context, image string, auth []byte) error
+	OpenPacked  func(ctx context.Context, image string) (io.ReadCloser, error)
+	Logger      *slog.Logger
 }
 
 // Member changes this node's place in a cluster: none, worker or manager (dockerapi.Swarm). One operation at a time.

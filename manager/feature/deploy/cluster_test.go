@@ -41,7 +41,8 @@ import (
 // crash, sick, missing, hang (never healthy), exit, client, endless (as a job). Other tasks run, and complete if they are a job's.
 type cluster struct {
 	*testing.T
-	layers map[string][]byte // by image: see upload
+	layers    map[string][]byte // by image: see upload
+	goneImage string            // which no rollback can get
 	api.UnimplementedAgentServer
 	store   *store.Store
 	control *control.Server
@@ -93,6 +94,7 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 // elect begins a term that has nothing of the last one but the store.
 func (c *cluster) elect() {
 	cfg := control.Config{Store: c.store, Managers: alone{}, Observer: func() control.Observer { return softStates{c: c} }, Logger: slog.New(slog.DiscardHandler)}
+	cfg.CheckReturn = c.checkReturn
 	f := New(feature.Env{Store: c.store, OpenPacked: c.openPacked, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.logs.DialContext(ctx) }))

@@ -217,6 +217,9 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 	if err := cmp.Or(undecodable, err); err != nil {
 		return nil, err
 	}
+	if err := s.checkImagesOfRollback(ctx, req); err != nil {
+		return nil, err
+	}
 	req.author, req.Options = r.Author, body.Options
 	req.claimedBy = ClaimOf(r)
 	req.Message = cmp.Or(req.Message, fmt.Sprint("rollback to revision ", body.To))
