@@ -68,7 +68,7 @@ func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.
 	return func(risks []project.Risk, askNow bool) error {
 		var plan project.Plan
 		for _, risk := range slices.Concat(known, risks) {
-			if !slices.Contains(allow, risk.Name) {
+			if !slices.Contains(allow, risk.Name) && !slices.Contains(r.allowedEarly, risk.Name) {
 				plan.Notices = append(plan.Notices, risk.Refusal())
 			}
 		}
@@ -79,7 +79,7 @@ func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.
 		if err := r.passGate(plan); err != nil {
 			return err
 		}
-		r.allowedEarly = namesAtStake(plan)
+		r.allowedEarly = append(r.allowedEarly, namesAtStake(plan)...)
 		return nil
 	}
 }

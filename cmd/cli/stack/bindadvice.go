@@ -23,6 +23,9 @@ func (s *Stack) adviseOnBinds(binds []project.Bind) {
 }
 
 func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
+	if isUnfetched(s.bound[b.Source].seedsFailure) {
+		return "" // The cause has its cure.
+	}
 	if advice := s.contextAdvice(b.Source); advice != "" && b.Relative {
 		return advice
 	}
@@ -47,7 +50,7 @@ func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
 	}
 
 	// The gate advises :ro for a new folder that is too large for seeds.
-	_, isOversized := s.oversized[b.Source]
+	isOversized := isPastLimits(s.bound[b.Source].seedsFailure)
 	needsOnlyReadOnly := isOversized && len(s.deployedMounts(b.Source)) == 0 && s.writerOf(b.Source) == ""
 
 	var cures []string

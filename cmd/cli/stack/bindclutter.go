@@ -19,6 +19,10 @@ type skipFunc func(name string) bool
 
 func skipNothing(string) bool { return false }
 
+func isClutter(name string) bool {
+	return path.Base(name) == gitEntry || path.Base(name) == finderEntry
+}
+
 // skipClutter leaves out .git and .DS_Store, except for those that the deployed services have: to take them away would restart the tasks.
 func (s *Stack) skipClutter(source string) skipFunc {
 	var uploaded []string
@@ -36,7 +40,6 @@ func (s *Stack) skipClutter(source string) skipFunc {
 	}
 
 	return func(name string) bool {
-		isClutter := path.Base(name) == gitEntry || path.Base(name) == finderEntry
-		return isClutter && !slices.ContainsFunc(uploaded, func(file string) bool { return project.Within(file, name) })
+		return isClutter(name) && !slices.ContainsFunc(uploaded, func(file string) bool { return project.Within(file, name) })
 	}
 }

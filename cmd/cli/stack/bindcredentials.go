@@ -3,6 +3,7 @@
 package stack
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -14,7 +15,7 @@ import (
 )
 
 // findBoundCredentials fills in the credentials of each bound folder of the project.
-func (s *Stack) findBoundCredentials() {
+func (s *Stack) findBoundCredentials(ctx context.Context) {
 	for source, bound := range s.bound {
 		mayBeUploaded := bound.relative || s.decided[source] == project.BindFiles
 		if !mayBeUploaded || s.decided[source] == project.BindNode {
@@ -22,11 +23,14 @@ func (s *Stack) findBoundCredentials() {
 		}
 
 		// The bind of a file finds that file as ".". To take a file from the tasks would restart them, and the app may load it.
-		bound.credentials = s.findCredentials(source, func(name string) bool { return name != "." && !s.wasUploadedWith(source, name) })
+		candidates := s.findCandidates(source, func(name string) bool { return name != "." && !s.wasUploadedWith(source, name) })
+		bound.credentials, bound.unjudged = s.credentialsAmong(ctx, source, candidates)
 
 		// A folder that has nothing else is bound for the sake of these files.
-		if _, lacks := lookAt(source, s.skipUnwanted(source)); lacks != "" {
+		isUnwanted := s.skipUnwanted(source)
+		if _, lacks := lookAt(source, func(name string) bool { return isUnwanted(name) || bound.unjudged[name] != nil }); lacks != "" {
 			bound.credentials = nil
+			bound.unjudged = nil
 		}
 	}
 }
@@ -38,9 +42,9 @@ func (s *Stack) skipCredentials(source string) skipFunc {
 
 // skipUnwanted leaves out both clutter and credential files.
 func (s *Stack) skipUnwanted(source string) skipFunc {
-	isClutter := s.skipClutter(source)
+	skipsClutter := s.skipClutter(source)
 	isCredential := s.skipCredentials(source)
-	return func(name string) bool { return isClutter(name) || isCredential(name) }
+	return func(name string) bool { return skipsClutter(name) || isCredential(name) }
 }
 
 // wasUploadedWith reports whether a deployed service has a file as a part of a bound folder.
@@ -70,6 +74,7 @@ func hasSecretAt(spec swarm.ServiceSpec, target string) bool {
 }
 
 // noteLeftOutCredentials tells the plan about each credential file that a service would miss in an uploaded folder.
+// For any other folder, it does not matter what Git says.
 func (d *Deployment) noteLeftOutCredentials(b project.Bind) {
 	s := d.stack
 	if !b.HasFiles() {
@@ -77,6 +82,10 @@ func (d *Deployment) noteLeftOutCredentials(b project.Bind) {
 	}
 
 	bound := s.bound[b.Source]
+	for name, failure := range sorted(bound.unjudged) {
+		s.git.miss(failure, "%s would be uploaded with its folder, tracked or not", s.projectPath(filepath.Join(b.Source, name)))
+	}
+
 	for _, name := range bound.credentials {
 		i := slices.IndexFunc(bound.uses, func(use bindUse) bool { return !s.mountsByItself(use.service, path.Join(use.target, name)) })
 		if i < 0 {

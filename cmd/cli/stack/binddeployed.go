@@ -69,6 +69,25 @@ func (m deployedMount) seeds() (names []string) {
 	return names
 }
 
+// hasSeeds reports whether the last deploy has uploaded the tracked files of a writable folder.
+func (s *Stack) hasSeeds(source string) bool {
+	return slices.ContainsFunc(s.deployedMounts(source), func(m deployedMount) bool { return len(m.seeds()) > 0 })
+}
+
+// hasUploadedFolder reports whether a deployed service has read-only files in the place of a bound folder, as secrets or as an image.
+func (s *Stack) hasUploadedFolder(source string) bool {
+	for _, use := range s.bound[source].uses {
+		deployed := s.before[s.Name+"_"+use.service]
+		for _, m := range orZero(deployed.Spec.TaskTemplate.ContainerSpec).Mounts {
+			holdsSecrets := m.Type == mount.TypeTmpfs && orZero(m.TmpfsOptions).Mode == project.FolderMode
+			if path.Clean(m.Target) == use.target && (holdsSecrets || packed.PathOf(m) != "") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // hasPackedPaths reports whether a service mounts files of the project as an image.
 func hasPackedPaths(services map[string]swarm.Service) bool {
 	for _, service := range services {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/docker/cli/cli/compose/convert"
@@ -13,7 +12,7 @@ import (
 	"skein/manager/api/project"
 )
 
-// This file deals with the binds that are too large for secrets and cannot be packed: folders that tasks write to.
+// This file deals with the folders that cannot be uploaded. Those that tasks write to cannot be packed if they are too large for secrets.
 
 // limitError says that files are too large or too many to upload.
 type limitError struct{ error }
@@ -39,7 +38,8 @@ func (s *Stack) imageAdvice(source string) string {
 	for i, step := range steps {
 		steps[i] = "for " + strings.Join(services[step], " and ") + ", " + step
 	}
-	return "Remove the bind. Put it into the image instead, with passwords left out by .dockerignore: " + strings.Join(steps, "; ")
+	return "Remove the bind. Put it into the image instead, with passwords left out by .dockerignore: " + strings.Join(steps, "; ") +
+		". Keep binds for the folders in it that tasks write to"
 }
 
 func (s *Stack) dockerfileStep(source string, use bindUse) string {
@@ -70,26 +70,25 @@ func (s *Stack) dockerfileStep(source string, use bindUse) string {
 	return fmt.Sprintf(`%sreplace "image" with "build: ." and write a Dockerfile with the lines "FROM %s" and %s`, move, image, line)
 }
 
-// refuseOutgrownFolders stops a preview whose tasks would still have the files of an earlier deploy. The gate judges all other stacks.
-func (d *Deployment) refuseOutgrownFolders(binds []project.Bind) error {
-	if d.Preview == nil {
-		return nil
-	}
-
+// refuseUnreadFolders stops a deploy whose tasks would lack the project's files or keep old ones, where the managers cannot.
+func (d *Deployment) refuseUnreadFolders(binds []project.Bind) error {
+	s := d.stack
 	var refusals []error
 	for _, b := range binds {
-		_, isOversized := d.stack.oversized[b.Source]
-		if !isOversized {
-			continue
-		}
+		failure := s.bound[b.Source].seedsFailure
+		isUnread := !b.HasFiles() && len(b.Seeds) == 0 && !b.Data && b.Decided == ""
 
-		seeded := slices.DeleteFunc(d.stack.deployedMounts(b.Source), func(m deployedMount) bool { return len(m.seeds()) == 0 })
-		if len(seeded) == 0 {
-			continue
+		// The gate passes every preview, and a preview's bind without files reaches the managers as an empty volume.
+		hadFiles := failure != nil && s.hasSeeds(b.Source) || s.hasUploadedFolder(b.Source)
+		isStalePreview := d.Preview != nil && isUnread && hadFiles
+
+		// Only a new bind gets seeds, so to fetch the submodule after this deploy would be too late.
+		beginsIncomplete := isUnfetched(failure) && len(s.deployedMounts(b.Source)) == 0
+
+		if isStalePreview || beginsIncomplete {
+			refusals = append(refusals, fmt.Errorf(`%s cannot be uploaded: %s. Or set "x-skein: {binds: {%s: node}}" to upload nothing there`,
+				b.Path, b.Why, printable.YAMLPath(b.Path)))
 		}
-		refusals = append(refusals, fmt.Errorf("%s is now too large to upload, so tasks would keep the files of an earlier deploy: %s. "+
-			`Keep binds for the folders in it that tasks write to. Or set "x-skein: {binds: {%s: node}}" to keep the node's folder as it is`,
-			b.Path, b.Why, printable.YAMLPath(b.Path)))
 	}
 	return errors.Join(refusals...)
 }

@@ -63,8 +63,73 @@ func TestAnOutgrownFolderOfAPreview(t *testing.T) {
 			if !c.isGated {
 				d.Preview = &preview.Preview{}
 			}
-			if err := d.refuseOutgrownFolders(binds); (err != nil) != c.refused {
+			if err := d.refuseUnreadFolders(binds); (err != nil) != c.refused {
 				t.Errorf("got %v, want a refusal: %v", err, c.refused)
+			}
+		})
+	}
+}
+
+func TestAFolderThatCannotBeRead(t *testing.T) {
+	var (
+		seeded   = deployedWeb("/ci/site", "/s", project.SeedTarget("/s", "page"))
+		onNodes  = deployedWeb("/ci/site", "/s")
+		readOnly = deployedWeb("", "", "/s/page")
+	)
+	readOnly["shop_web"].Spec.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{
+		{Type: mount.TypeTmpfs, Target: "/s", TmpfsOptions: &mount.TmpfsOptions{Mode: project.FolderMode}},
+	}
+	const strayLink = "ln -s /nowhere site/link; git add site"
+
+	tests := []struct {
+		name, script, bind string
+		before             map[string]swarm.Service
+		isPreview          bool
+
+		wantSeeds, wantWhy string
+		tellsGate, refused bool
+	}{
+		{name: "a submodule", bind: "./site:/s", before: seeded, wantSeeds: "page theme/style"},
+		{name: "a folder in the place of a file", script: "rm site/page; mkdir site/page", bind: "./site:/s", before: seeded, wantSeeds: "theme/style"},
+		{name: "an unfetched submodule", script: dropTheme, bind: "./site:/s", before: seeded, wantWhy: "git submodule update --init", tellsGate: true},
+		{name: "a new bind has one", script: dropTheme, bind: "./site:/s", wantWhy: "git submodule update --init", tellsGate: true, refused: true},
+		{name: "a new bind is one", script: dropTheme, bind: "./site/theme:/s", wantWhy: "git submodule update --init", tellsGate: true, refused: true},
+		{name: "a path of the nodes has one", script: dropTheme, bind: "./site:/s", before: onNodes, tellsGate: true},
+		{name: "a link to nothing", script: strayLink, bind: "./site:/s", before: seeded, wantWhy: "Remove the link", tellsGate: true},
+		{name: "the folder cannot be opened", script: "rm -r site; ln -s site site", bind: "./site:/s", before: seeded, tellsGate: true},
+		{name: "the same without seeds", script: "rm -r site; ln -s site site", bind: "./site:/s", before: onNodes},
+		{name: "a missing folder", script: "rm -r site", bind: "./site:/s", before: seeded},
+		{name: "a preview with seeds", script: strayLink, bind: "./site:/s", before: seeded, isPreview: true, tellsGate: true, refused: true},
+		{name: "a preview with read-only files", script: strayLink, bind: "./site:/s:ro", before: readOnly, isPreview: true, refused: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inDir(t)
+			runScript(t, withTheme+test.script)
+			s := readText(t, "services: {web: {image: a, volumes: [%q]}}", test.bind)
+			s.before = test.before
+			binds := s.readBinds()
+			s.addSeeds(t.Context(), binds)
+
+			var seeds []string
+			for _, f := range binds[0].Seeds {
+				seeds = append(seeds, f.Name)
+			}
+			if strings.Join(seeds, " ") != test.wantSeeds || !strings.Contains(binds[0].Why, test.wantWhy) {
+				t.Errorf("got the seeds %q, and the reason %q", seeds, binds[0].Why)
+			}
+
+			local := s.sampleBinds(binds)
+			if tellsGate := len(local) > 0 && local[0].Oversized; tellsGate != test.tellsGate {
+				t.Errorf("the gate is told %+v", local)
+			}
+
+			d := &Deployment{stack: s}
+			if test.isPreview {
+				d.Preview = &preview.Preview{}
+			}
+			if err := d.refuseUnreadFolders(binds); (err != nil) != test.refused {
+				t.Errorf("got %v, want a refusal: %v", err, test.refused)
 			}
 		})
 	}

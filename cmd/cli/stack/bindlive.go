@@ -24,7 +24,8 @@ func (s *Stack) sampleBinds(binds []project.Bind) (all []project.LocalFiles) {
 		}
 
 		// Where git tracks files, those are what tasks must get.
-		names, isOversized := s.oversized[b.Source]
+		bound := s.bound[b.Source]
+		names := bound.tracked
 		for _, f := range slices.Concat(b.Files, b.Seeds) {
 			names = append(names, f.Name)
 		}
@@ -32,9 +33,10 @@ func (s *Stack) sampleBinds(binds []project.Bind) (all []project.LocalFiles) {
 			names = s.someFilesOf(b.Source)
 		}
 
-		local := project.LocalFiles{Path: b.Path, Source: nodePath(b.Source), Samples: newestAndOldest(b.Source, names), Oversized: isOversized}
-		local.LacksReadOnly = b.Relative && len(s.bound[b.Source].writable) > 0 && s.writerOf(b.Source) == ""
-		if len(local.Samples) > 0 {
+		local := project.LocalFiles{Path: b.Path, Source: nodePath(b.Source), Samples: newestAndOldest(b.Source, names)}
+		local.Oversized = bound.seedsFailure != nil
+		local.LacksReadOnly = b.Relative && len(bound.writable) > 0 && s.writerOf(b.Source) == ""
+		if len(local.Samples) > 0 || local.Oversized {
 			all = append(all, local)
 		}
 	}

@@ -30,11 +30,14 @@ type boundPath struct {
 	writable []string  // the targets without :ro
 	uses     []bindUse // by the services that are deployed
 
-	credentials []string // the files below it that are not uploaded with it
+	credentials []string         // the files below it that are not uploaded with it
+	unjudged    map[string]error // those that would be among them if Git did not track them, with its failure to say
 
 	listing *listing // if it is uploaded as an image
 
-	outsideGit bool // it has no seeds, because it is in no checkout
+	outsideGit   bool     // it has no seeds, because it is in no checkout
+	seedsFailure error    // it has no seeds, because its tracked files are too large or cannot be read
+	tracked      []string // with seedsFailure, as far as they are known
 }
 
 // bindUse is one bind of a path.
@@ -239,7 +242,7 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 	}
 	s.before = d.deployed(d.Name)
 	s.unfilledBinds = source.app.UnfilledBinds
-	s.findBoundCredentials()
+	s.findBoundCredentials(ctx)
 	binds := s.readBinds()
 	if len(s.Refused) > 0 {
 		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)))
@@ -248,7 +251,7 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 		s.addSeeds(ctx, binds)
 		s.localFiles = s.sampleBinds(binds)
 	}
-	if err := d.refuseOutgrownFolders(binds); err != nil {
+	if err := d.refuseUnreadFolders(binds); err != nil {
 		return err
 	}
 	s.adviseOnBinds(binds)

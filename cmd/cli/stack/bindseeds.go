@@ -3,14 +3,12 @@ package stack
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
+	"syscall"
 
 	"github.com/moby/moby/api/types/mount"
 
@@ -38,63 +36,159 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 	room := roomAfter(binds)
 	for i := range binds {
 		b := &binds[i]
-		if b.HasFiles() || b.Decided != "" || b.Data {
+		if b.HasFiles() || b.Decided != "" {
 			continue
 		}
+
 		folder, lacks := lookAt(b.Source, s.skipClutter(b.Source))
 		holdsData := volume.DataBind(mount.Mount{Type: mount.TypeBind, Source: nodePath(b.Source)}) != ""
+		takesSeeds := b.Relative && holdsData && len(s.bound[b.Source].writable) > 0
+		if takesSeeds && lacks != "" {
+			if err := s.whyItLooksEmpty(ctx, b.Source); err != nil {
+				s.failSeeds(b, nil, err)
+				continue
+			}
+		}
+
 		switch {
+		case b.Data:
 		case lacks != "":
 			b.Empty = folder || path.Ext(b.Path) == ""
-		case folder && b.Relative && holdsData && len(s.bound[b.Source].writable) > 0:
+		case folder && takesSeeds:
 			s.readSeeds(ctx, b, &room)
 		}
 	}
 }
 
+// whyItLooksEmpty returns nil for a path that really is missing or empty, as a folder for data is.
+func (s *Stack) whyItLooksEmpty(ctx context.Context, source string) error {
+	if _, err := os.Stat(source); err != nil && !isGone(err) && s.hasSeeds(source) {
+		return err
+	}
+
+	// An empty folder is far more often for data than a submodule, so it neither runs git in most projects, nor needs its answer.
+	top := checkoutTop(withoutLinks(source))
+	if top == "" || isMissing(filepath.Join(top, ".gitmodules")) {
+		return nil
+	}
+	if _, err := s.git.trackedBelow(ctx, source); isUnfetched(err) {
+		return err
+	}
+	return nil
+}
+
 // readSeeds fills in the files that git tracks in a writable folder. The others may be the data of a run on this machine.
 func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
-	tracked, err := gitFiles(ctx, b.Source, "--cached")
-	if err != nil && checkoutTop(b.Source) == "" {
+	if checkoutTop(withoutLinks(b.Source)) == "" {
 		b.Why = "it has no :ro, and without a git checkout its files cannot be told from data"
 		s.bound[b.Source].outsideGit = true
 		return
 	}
-	if err != nil {
-		b.Why = "git cannot list it: " + err.Error()
+
+	all, err := s.git.trackedBelow(ctx, b.Source)
+	if errors.As(err, new(gitError)) {
+		s.goWithoutGit(b, err)
 		return
 	}
-	tracked = slices.DeleteFunc(tracked, s.skipClutter(b.Source))
-	untracked, err := gitFiles(ctx, b.Source, "--others", "--directory", "--no-empty-directory", "--exclude="+finderEntry)
 	if err != nil {
-		b.Why = "git cannot list it: " + err.Error()
+		s.failSeeds(b, nil, err)
 		return
 	}
-	untracked = slices.DeleteFunc(untracked, func(name string) bool { return isPlaceholder(name) || isSpare(name) || s.hasOwnBind(b.Source, name) })
-	if len(untracked) > maxUntracked {
-		untracked = append(untracked[:maxUntracked], "...")
-	}
+
+	tracked := slices.DeleteFunc(slices.Clone(all), s.skipClutter(b.Source))
 	if !slices.ContainsFunc(tracked, func(name string) bool { return !isPlaceholder(name) }) {
 		b.Why = `it has no :ro, and git tracks no files in it. If it has source code, run "git add" before its first deploy`
+		b.Untracked = s.someUntracked(b.Source, all)
 		// Without even a placeholder, it may be configuration that nobody has added yet.
-		b.Data = len(tracked) > 0 || len(untracked) == 0
-		b.Untracked = untracked
+		b.Data = len(tracked) > 0 || len(b.Untracked) == 0
 		return
 	}
+
 	left := *room
 	seeds, err := left.readListed(b.Source, tracked)
-	if isPastLimits(err) {
-		b.Why = err.Error() + ". " + s.imageAdvice(b.Source)
-		s.oversized[b.Source] = tracked
-		return
-	}
 	if err != nil {
-		b.Why = err.Error()
+		s.failSeeds(b, tracked, err)
 		return
 	}
 	*room = left
 	b.Seeds = seeds
-	b.Untracked = untracked
+	b.Untracked = s.someUntracked(b.Source, all)
+}
+
+// goWithoutGit leaves a writable folder without seeds. The managers then keep those that are deployed.
+func (s *Stack) goWithoutGit(b *project.Bind, failure error) {
+	b.Why = failure.Error()
+	_, lacks := lookAt(b.Source, func(name string) bool { return isClutter(name) || isPlaceholder(name) })
+	b.Data = lacks != ""
+
+	// A folder that is deployed without seeds never gets any, whatever Git would say.
+	mayBeginSeeds := !b.Data && len(s.deployedMounts(b.Source)) == 0
+	if mayBeginSeeds || s.hasSeeds(b.Source) {
+		s.git.miss(failure, "no files of %s would be uploaded", b.Path)
+	}
+}
+
+// failSeeds is for each cause that keeps tracked files from a deploy. If the folder has had seeds, the deploy is then refused.
+func (s *Stack) failSeeds(b *project.Bind, tracked []string, cause error) {
+	s.bound[b.Source].seedsFailure = cause
+	s.bound[b.Source].tracked = tracked
+
+	b.Data = false
+	b.Why = cause.Error()
+	if isPastLimits(cause) {
+		b.Why = "it is too large: " + b.Why + ". " + s.imageAdvice(b.Source)
+	}
+}
+
+func isUnfetched(err error) bool { return errors.As(err, new(unfetchedError)) }
+
+// isGone reports whether an error says that there is no such file. A file may have taken the place of its folder.
+func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
+
+// someUntracked names what stays behind in a folder, ignored or not. A folder without tracked files is one name that ends in a slash,
+// so node_modules and a database cost next to nothing.
+func (s *Stack) someUntracked(folder string, tracked []string) (names []string) {
+	isTracked := map[string]bool{} // also has the folders with a tracked file
+	for _, name := range tracked {
+		for ; !isTracked[name]; name = path.Dir(name) {
+			isTracked[name] = true
+		}
+	}
+
+	files := os.DirFS(folder)
+	_ = fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || isTracked[name] {
+			return nil // What this user may not read, such as the files of a container, is not the project's.
+		}
+
+		isNamed := !isClutter(name) && !isPlaceholder(name) && !isSpare(name) && !s.hasOwnBind(folder, name)
+		if isNamed && !entry.IsDir() {
+			names = append(names, name)
+		} else if isNamed && hasAnyFile(files, name) {
+			names = append(names, name+"/")
+		}
+
+		if len(names) > maxUntracked {
+			names[maxUntracked] = "..."
+			return fs.SkipAll
+		}
+		if entry.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	})
+	return names
+}
+
+func hasAnyFile(files fs.FS, folder string) (found bool) {
+	_ = fs.WalkDir(files, folder, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || isClutter(name) {
+			return nil
+		}
+		found = true
+		return fs.SkipAll
+	})
+	return found
 }
 
 // hasOwnBind reports whether each service that writes to a folder also binds a path in it. The plan then reports on that bind.
@@ -107,40 +201,6 @@ func (s *Stack) hasOwnBind(folder, name string) bool {
 	return !slices.ContainsFunc(outer.uses, lacksBind)
 }
 
-// checkoutTop returns the top of the Git checkout that has a folder, or "".
-// It does not ask git, which has one exit code for a missing checkout and for one that it refuses.
-func checkoutTop(folder string) string {
-	if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {
-		return folder
-	}
-	if parent := filepath.Dir(folder); parent != folder {
-		return checkoutTop(parent)
-	}
-	return ""
-}
-
-// gitFiles lists files below a folder.
-func gitFiles(ctx context.Context, folder string, which ...string) ([]string, error) {
-	out, err := runGit(ctx, folder, append([]string{"ls-files", "-z"}, which...)...)
-	return slices.Compact(strings.FieldsFunc(out, func(r rune) bool { return r == 0 })), err
-}
-
-// runGit returns what git prints. An error has git's own words, which often name the fix.
-func runGit(ctx context.Context, folder string, args ...string) (string, error) {
-	// The monitor is a program that the repository's own settings name.
-	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", folder, "-c", "core.fsmonitor="}, args...)...)
-	// In a hook of git these would have it take the folder for the top of the checkout.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		name, _, _ := strings.Cut(v, "=")
-		return name == "GIT_DIR" || name == "GIT_WORK_TREE" || name == "GIT_INDEX_FILE"
-	})
-	out, err := cmd.Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
-		return "", fmt.Errorf("%.500q", strings.Join(strings.Fields(string(exit.Stderr)), " "))
-	}
-	return string(out), err
-}
-
 // readListed returns those of some files below a folder that exist.
 func (b *budget) readListed(source string, names []string) (files []project.File, err error) {
 	source, err = filepath.EvalSymlinks(source)
@@ -149,9 +209,14 @@ func (b *budget) readListed(source string, names []string) (files []project.File
 	}
 	for _, name := range names {
 		full := filepath.Join(source, name)
-		if _, err := os.Lstat(full); errors.Is(err, fs.ErrNotExist) {
+		info, err := os.Lstat(full)
+		if isGone(err) || err == nil && info.IsDir() { // For Git too, a folder in the place of a file means that the file is deleted.
 			continue
 		}
+		if err != nil {
+			return nil, err
+		}
+
 		f, err := b.readWithin(source, full)
 		if err != nil {
 			return nil, err

@@ -46,23 +46,25 @@ func TestWhatIsCopiedIntoAWritableFolder(t *testing.T) {
 	}
 }
 
-func TestWhyGitCannotListAFolder(t *testing.T) {
-	for _, c := range []struct{ name, variable, value, want string }{
-		{"another owner", "GIT_TEST_ASSUME_DIFFERENT_OWNER", "1", "safe.directory"},
-		{"no git", "PATH", "", exec.ErrNotFound.Error()},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			writeTree(t, map[string]string{"conf/a": "a"})
-			must(exec.Command("git", "init").Output())
-			t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
-			t.Setenv("GIT_CONFIG_SYSTEM", os.DevNull)
-			t.Setenv("GIT_CONFIG_COUNT", "0")
-			t.Setenv(c.variable, c.value)
-			s := readText(t, "services: {a: {image: a, volumes: [./conf:/c]}}")
-			binds := s.readBinds()
-			s.addSeeds(t.Context(), binds)
-			if !strings.Contains(binds[0].Why, c.want) {
-				t.Errorf("the reason lacks %q: %s", c.want, binds[0].Why)
+func TestUntrackedFilesOfAFolder(t *testing.T) {
+	tests := []struct{ name, files, tracked, want string }{
+		{name: "beside tracked ones", files: "a b sub/c sub/d", tracked: "a sub/c", want: "b sub/d"},
+		{name: "a whole folder", files: "a node_modules/x/b node_modules/c", tracked: "a", want: "node_modules/"},
+		{name: "nothing is tracked", files: "a sub/b", want: "./"},
+		{name: "clutter", files: "a .git/HEAD .DS_Store sub/.DS_Store .keep", tracked: "a"},
+		{name: "too many", files: "a 1 2 3 4 5 6 7 8 9", tracked: "a", want: "1 2 3 4 5 6 7 8 ..."},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			files := map[string]string{}
+			for _, name := range strings.Fields(test.files) {
+				files["site/"+name] = "a"
+			}
+			writeTree(t, files)
+
+			got := new(Stack).someUntracked("site", strings.Fields(test.tracked))
+			if strings.Join(got, " ") != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})
 	}

@@ -125,8 +125,18 @@ func (d *Deployment) chooseBuilds(ctx context.Context) {
 	})
 }
 
+// withDockerfile returns the options for one reading of an inline Dockerfile.
+func (b build) withDockerfile() builder.Options {
+	options := b.Options
+	if b.inline != "" {
+		options.Dockerfile = "-"
+		options.Stdin = strings.NewReader(b.inline)
+	}
+	return options
+}
+
 // build makes a service's image. Its bases are built already.
-func (d *Deployment) build(source *Source, b build) error {
+func (d *Deployment) build(ctx context.Context, source *Source, b build) error {
 	key, tags := b.service, b.Tags
 	for name, image := range b.bases {
 		if built := d.built[image]; built != "" && d.Build == BuildForPlan {
@@ -142,9 +152,7 @@ func (d *Deployment) build(source *Source, b build) error {
 	case BuildPlanned:
 		b.NoCache, b.NoCacheStages, b.Pull = false, nil, false
 	}
-	if b.inline != "" {
-		b.Dockerfile, b.Stdin = "-", strings.NewReader(b.inline)
-	}
+	b.Options = b.withDockerfile()
 	for variable, value := range b.env { // it may come from an env file
 		if err := os.Setenv(variable, value); err != nil {
 			return err
@@ -152,7 +160,7 @@ func (d *Deployment) build(source *Source, b build) error {
 	}
 	b.Credentials, b.Header = daemon.Logins(d.cli.ConfigFile()), map[string][]string{project.StackHeader: {d.Name}}
 	b.SkipDir = isSpareFolder
-	b.FindCredentials = d.stack.findCredentials
+	b.FindCredentials = d.stack.credentialFinder(ctx)
 
 	hider := buildHider{d.confidentialInBuild(source, b), d}
 	for _, tag := range slices.Concat(tags, b.Tags) {

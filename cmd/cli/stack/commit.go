@@ -1,4 +1,4 @@
-// This file asks Git which commit a deploy comes from, and whether the project differs from it.
+// This file says which commit a deploy comes from, and whether the project differs from it.
 
 package stack
 
@@ -7,35 +7,20 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"skein/manager/api/project"
 )
 
-// gitState is what Git says about a project. All paths are absolute, with their symbolic links resolved.
-type gitState struct {
-	head project.Commit // zero if Git gives no answer
-	top  string
-	folderStatus
-}
-
-// folderStatus is how some folders of a checkout differ from its commit.
-type folderStatus struct {
-	hasChanges         bool // to tracked files
-	untracked, ignored []string
-}
-
-// beginCommitLookup lets Git work while a deploy waits for the cluster and reads its files.
+// beginCommitLookup is for files that are about to be deployed.
 func (s *Source) beginCommitLookup(ctx context.Context) {
 	if s.isText() {
 		return
 	}
-	dir := s.dir
-	lookup := sync.OnceValue(func() gitState { return inspectCheckout(ctx, withoutLinks(dir)) })
-	go lookup()
 
+	dir := withoutLinks(s.dir)
+	s.git.begin(ctx, dir)
 	s.findCommit = func(stack *Stack) project.Commit {
-		return lookup().commitOf(ctx, withoutLinks(dir), stack.buildFolders(), s.localOnlyFiles(stack))
+		return commitOf(ctx, s.git.of(ctx, dir), dir, stack.buildFolders(), s.localOnlyFiles(stack))
 	}
 }
 
@@ -54,64 +39,27 @@ func (s *Source) commit(stack *Stack) project.Commit {
 	return deployed.Commit
 }
 
-func inspectCheckout(ctx context.Context, dir string) gitState {
-	top := checkoutTop(dir)
-	if top == "" {
-		return gitState{}
-	}
-
-	head, err := runGit(ctx, dir, "log", "-1", "--no-show-signature", "--encoding=UTF-8", "--format=%H %s", "HEAD", "--")
-	if err != nil {
-		return gitState{}
-	}
-	status, err := statusOf(ctx, top, dir)
-	if err != nil {
-		return gitState{}
-	}
-
-	// The commit says nothing about a project that Git ignores, as in a home directory that is a checkout.
-	if slices.ContainsFunc(status.ignored, func(ignored string) bool { return isInFolder(ignored, dir) }) {
-		return gitState{}
-	}
-	id, subject, _ := strings.Cut(strings.TrimSpace(head), " ")
-	return gitState{head: project.Commit{ID: id, Subject: subject}.Bounded(), top: top, folderStatus: status}
-}
-
-func statusOf(ctx context.Context, top string, folders ...string) (folderStatus, error) {
-	// Without the first flag, Git locks its index, and the user's own Git command may fail meanwhile.
-	args := []string{"--no-optional-locks", "--literal-pathspecs", "status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--ignored=matching", "--"}
-	out, err := runGit(ctx, top, append(args, folders...)...)
-	if err != nil {
-		return folderStatus{}, err
-	}
-
-	var status folderStatus
-	for entry := range strings.SplitSeq(out, "\x00") {
-		if name, found := strings.CutPrefix(entry, "?? "); found {
-			status.untracked = append(status.untracked, filepath.Join(top, name))
-		} else if name, found := strings.CutPrefix(entry, "!! "); found {
-			status.ignored = append(status.ignored, filepath.Join(top, name))
-		} else if entry != "" {
-			status.hasChanges = true
-		}
-	}
-	return status, nil
-}
-
-// commitOf judges the project in dir, together with the folders of the checkout that it builds.
-func (g gitState) commitOf(ctx context.Context, dir string, buildFolders, localOnly []string) project.Commit {
-	if g.head.ID == "" {
+// commitOf judges the project in dir, together with the folders of the checkout that it builds. To record a commit is no rule, so a
+// failure of Git stops nothing. c may be nil.
+func commitOf(ctx context.Context, c *gitCheckout, dir string, buildFolders, localOnly []string) project.Commit {
+	if c == nil {
 		return project.Commit{}
 	}
-	commit := g.head
-	commit.Dirty = g.isDirty(localOnly)
+	commit := c.head()
+	status, err := c.status(ctx, dir)()
+
+	// The commit says nothing about a project that Git ignores, as in a home directory that is a checkout.
+	if commit.ID == "" || err != nil || status.ignores(dir) {
+		return project.Commit{}
+	}
+	commit.Dirty = status.isDirty(localOnly)
 
 	// deploy/compose.yaml has its code in "..". That is known only now that the files are read.
-	outside := slices.DeleteFunc(buildFolders, func(folder string) bool { return isInFolder(dir, folder) || !isInFolder(g.top, folder) })
+	outside := slices.DeleteFunc(buildFolders, func(folder string) bool { return isInFolder(dir, folder) || !isInFolder(c.top, folder) })
 	if commit.Dirty || len(outside) == 0 {
 		return commit
 	}
-	status, err := statusOf(ctx, g.top, outside...)
+	status, err = c.status(ctx, outside...)()
 	commit.Dirty = err != nil || status.isDirty(localOnly)
 	return commit
 }
@@ -140,8 +88,7 @@ func (s *Source) localOnlyFiles(stack *Stack) []string {
 	}
 
 	for i, file := range files {
-		absolute := absolutePath(file)
-		files[i] = filepath.Join(withoutLinks(filepath.Dir(absolute)), filepath.Base(absolute))
+		files[i] = inRealFolder(file)
 	}
 	return files
 }
@@ -153,18 +100,4 @@ func (s *Stack) buildFolders() (folders []string) {
 		}
 	}
 	return folders
-}
-
-// withoutLinks spells a folder as Git does, if it exists.
-func withoutLinks(folder string) string {
-	if resolved, err := filepath.EvalSymlinks(folder); err == nil {
-		return resolved
-	}
-	return folder
-}
-
-// isInFolder reports whether a path is a folder or lies below it.
-func isInFolder(folder, path string) bool {
-	_, isInside := pathWithin(folder, path)
-	return isInside
 }

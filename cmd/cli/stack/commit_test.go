@@ -65,8 +65,8 @@ func TestCommitOfCheckout(t *testing.T) {
 
 			want := test.want
 			if want.Subject != "" {
-				head, _ := runGit(t.Context(), top, "rev-parse", "HEAD")
-				want.ID = strings.TrimSpace(head)
+				head := must(exec.Command("git", "-C", top, "rev-parse", "HEAD").Output())
+				want.ID = strings.TrimSpace(string(head))
 			}
 			if got != want {
 				t.Errorf("got %+v, want %+v", got, want)

@@ -18,8 +18,8 @@ import (
 	builder "skein/runtime/build/client"
 )
 
-// credentialFinder returns the finder for a stack's builds and binds.
-func (s *Source) credentialFinder(ctx context.Context, stack *Stack) builder.CredentialFinder {
+// candidateFinder returns Stack.findCandidates.
+func (s *Source) candidateFinder(stack *Stack) builder.CredentialFinder {
 	// To list them parses the Compose files, and each bind and each build asks.
 	ofProject := sync.OnceValue(func() []string { return s.credentialFilesOfProject(stack) })
 
@@ -31,12 +31,48 @@ func (s *Source) credentialFinder(ctx context.Context, stack *Stack) builder.Cre
 		folder = withoutLinks(folder)
 		for _, file := range possibleCredentialFiles(ofProject(), folder) {
 			name, isInside := pathWithin(folder, file)
-			if isInside && hasContent(file) && matters(name) && !isTrackedByGit(ctx, withoutLinks(file)) {
+			if isInside && hasContent(file) && matters(name) {
 				names = append(names, name)
 			}
 		}
 		slices.Sort(names)
 		return slices.Compact(names)
+	}
+}
+
+// credentialsAmong returns the candidates in a folder that Git does not track. Those about which it fails to say are no credential files.
+func (s *Stack) credentialsAmong(ctx context.Context, folder string, candidates []string) (names []string, unjudged map[string]error) {
+	unjudged = map[string]error{}
+	for _, name := range candidates {
+		isTracked, err := s.git.isTracked(ctx, withoutLinks(filepath.Join(folder, name)))
+		if err != nil {
+			unjudged[name] = err
+		} else if !isTracked {
+			names = append(names, name)
+		}
+	}
+	return names, unjudged
+}
+
+// credentialFinder returns the finder for the builds.
+func (s *Stack) credentialFinder(ctx context.Context) builder.CredentialFinder {
+	return func(folder string, matters func(name string) bool) []string {
+		names, _ := s.credentialsAmong(ctx, folder, s.findCandidates(folder, matters)) // askGitAboutBuilds has reported the others.
+		return names
+	}
+}
+
+// askGitAboutBuilds puts the questions of credentialFinder before the first build, so that a failure stops them all.
+func (s *Stack) askGitAboutBuilds(ctx context.Context, builds []build) {
+	for _, b := range builds {
+		options := b.withDockerfile()
+		options.FindCredentials = s.findCandidates
+		for folder, candidates := range options.CredentialFilesByContext() {
+			_, unjudged := s.credentialsAmong(ctx, folder, candidates)
+			for name, failure := range sorted(unjudged) {
+				s.git.miss(failure, "%s may get into an image, tracked or not", s.projectPath(filepath.Join(folder, name)))
+			}
+		}
 	}
 }
 
@@ -64,11 +100,11 @@ func (s *Source) credentialFilesOfProject(stack *Stack) []string {
 // withLinksAndCopies returns each file with the target of its link and the names of its backups, as paths whose folders have no links.
 func withLinksAndCopies(originals []string) (files []string) {
 	for _, file := range originals {
-		inRealFolder := filepath.Join(withoutLinks(filepath.Dir(file)), filepath.Base(file))
-		files = append(files, inRealFolder, withoutLinks(file)) // The file may be a link to another one in the project.
+		real := inRealFolder(file)
+		files = append(files, real, withoutLinks(file)) // The file may be a link to another one in the project.
 
 		for _, suffix := range backupSuffixes {
-			files = append(files, inRealFolder+suffix)
+			files = append(files, real+suffix)
 		}
 	}
 	return files

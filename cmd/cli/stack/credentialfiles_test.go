@@ -27,7 +27,7 @@ func readForDeploy(t *testing.T, text string) *Stack {
 	}})
 
 	s := must(source.ReadCompose(t.Context(), "shop"))
-	s.findCredentials = source.credentialFinder(t.Context(), s)
+	s.findCandidates = source.candidateFinder(s)
 	return s
 }
 
@@ -79,7 +79,7 @@ func TestWhichFilesAreCredentials(t *testing.T) {
 			}
 
 			s := readForDeploy(t, test.compose)
-			found := s.findCredentials(s.dir, func(string) bool { return true })
+			found := s.credentialFinder(t.Context())(s.dir, func(string) bool { return true })
 			if strings.Join(found, " ") != test.want {
 				t.Errorf("got %q, want %q", found, test.want)
 			}
@@ -108,7 +108,7 @@ func TestABoundFolderLeavesOutCredentials(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := readForDeploy(t, "services: {web: {image: a, volumes: ["+test.binds+"]}}")
 			s.before = test.before
-			s.findBoundCredentials()
+			s.findBoundCredentials(t.Context())
 
 			var uploaded []string
 			for _, b := range s.readBinds() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/cli"
 
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/runtime/shellquote"
@@ -96,10 +97,26 @@ func (s *Source) overrideRisks(ctx context.Context) (risks []project.Risk) {
 		return nil
 	}
 
+	paths := []string{s.files[0].Name}
+	var added []stackfile.File
 	for _, file := range s.files[1:] {
 		name := s.recordedName(file)
-		isDeployed := slices.ContainsFunc(s.app.deployedFrom.Files, func(f project.SourceFile) bool { return f.Name == name })
-		if isDeployed || !isIgnoredByGit(ctx, file.Name) || isIgnoredByGit(ctx, s.files[0].Name) {
+		if !slices.ContainsFunc(s.app.deployedFrom.Files, func(f project.SourceFile) bool { return f.Name == name }) {
+			added = append(added, file)
+			paths = append(paths, file.Name)
+		}
+	}
+	if len(added) == 0 {
+		return nil
+	}
+
+	ignored, err := s.git.ignoredAmong(ctx, s.dir, paths)
+	for _, file := range added {
+		name := s.recordedName(file)
+		if err != nil {
+			s.git.miss(err, "%s would be deployed, ignored or not", name)
+		}
+		if !slices.Contains(ignored, file.Name) || slices.Contains(ignored, s.files[0].Name) {
 			continue
 		}
 
@@ -110,10 +127,4 @@ func (s *Source) overrideRisks(ctx context.Context) (risks []project.Risk) {
 		})
 	}
 	return risks
-}
-
-// isIgnoredByGit is false for a tracked file, and wherever Git cannot tell: outside a checkout, or if it is not installed.
-func isIgnoredByGit(ctx context.Context, path string) bool {
-	ignored, err := gitFiles(ctx, filepath.Dir(path), "--others", "--ignored", "--exclude-standard", "--", ":(literal)"+filepath.Base(path))
-	return err == nil && len(ignored) > 0
 }

@@ -147,7 +147,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	d.stack, err = d.read(ctx, source, d.Name, notices)
 	d.printLoaderWarnings(notices, err != nil)
 	if err == nil {
-		d.stack.findCredentials = source.credentialFinder(ctx, d.stack)
+		d.stack.findCandidates = source.candidateFinder(d.stack)
 		err = cmp.Or(d.pullWithoutDockerfile(ctx), d.addBinds(ctx, source))
 		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
 	}
@@ -167,7 +167,11 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		return err
 	}
 	source.recordValues(d.stack)
-	d.newEnvFiles = source.recordInputs(ctx, d.stack, d.IsNameImplied)
+	var unjudged map[string]error
+	d.newEnvFiles, unjudged = source.recordInputs(ctx, d.stack, d.IsNameImplied)
+	if err := d.dropUnjudgedEnvFiles(unjudged); err != nil {
+		return err
+	}
 	source.forgetStandIns(d.stack)
 	d.describeBuilds(source)
 	if notes := d.stack.splitVolumes(); len(notes) > 0 {
@@ -187,6 +191,14 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	fmt.Fprint(notices, stackfile.Format(d.shownOf(slices.Concat(d.stack.warnings, d.stack.missingValues))))
 	d.addAliasNotices()
 	d.recordRemarks()
+
+	if d.ImagesFrom == "" {
+		d.stack.askGitAboutBuilds(ctx, builds)
+	}
+	if err := d.refuseWithoutGit(ctx, source); err != nil {
+		return err
+	}
+
 	if d.ImagesFrom != "" {
 		return d.takeImages()
 	}
@@ -196,7 +208,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		}
 	}
 	for _, b := range builds {
-		if err := d.build(source, b); err != nil {
+		if err := d.build(ctx, source, b); err != nil {
 			return err
 		}
 	}

@@ -20,15 +20,16 @@ type envFileUse struct {
 	isOfService                 bool
 }
 
-// recordInputs comes after recordValues. It returns what the gate must know.
-func (s *Source) recordInputs(ctx context.Context, stack *Stack, isNameImplied bool) (newly project.NewEnvFiles) {
+// recordInputs comes after recordValues. It returns what the gate must know. unjudged has Git's failure for those of the new files that
+// would not count if it tracked them.
+func (s *Source) recordInputs(ctx context.Context, stack *Stack, isNameImplied bool) (newly project.NewEnvFiles, unjudged map[string]error) {
 	if stack.source == nil {
-		return newly
+		return newly, unjudged
 	}
 	inputs := &stack.source.Inputs
 	if s.isText() { // The web UI has no folder, so it changes nothing about the files in one.
 		*inputs = s.app.deployedFrom.Inputs
-		return newly
+		return newly, unjudged
 	}
 
 	root := findRoot()
@@ -50,6 +51,7 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack, isNameImplied b
 		inputs.EnvFiles = nil // A .env that links to elsewhere is still the default.
 	}
 
+	unjudged = map[string]error{}
 	for path, use := range sorted(s.envFileUses(stack)) {
 		name, isInside := root.name(path)
 		wasRead := slices.Contains(last.ReadEnvFiles, name)
@@ -59,8 +61,19 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack, isNameImplied b
 		inputs.ReadEnvFiles = append(inputs.ReadEnvFiles, name)
 
 		isTyped := slices.ContainsFunc(s.typed.EnvFiles, func(typed string) bool { return absolutePath(typed) == path })
-		if wasRead || !isTyped && isSharedOnPurpose(ctx, path, use) {
+		if wasRead {
 			continue
+		}
+
+		// A tracked file without credentials has the project's defaults, which are meant for all of its stacks.
+		if !isTyped && !use.givesCredential {
+			isTracked, err := s.git.isTracked(ctx, path)
+			if isTracked {
+				continue
+			}
+			if err != nil {
+				unjudged[seenFrom(folder, name)] = err
+			}
 		}
 		newly.Files = append(newly.Files, project.NewEnvFile{Path: seenFrom(folder, name), IsTyped: isTyped, IsOfService: use.isOfService})
 	}
@@ -92,7 +105,7 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack, isNameImplied b
 	inputs.HasReadDotEnv = last.HasReadDotEnv || slices.Contains(inputs.ReadEnvFiles, dotEnvName)
 	slices.Sort(inputs.ReadEnvFiles)
 	inputs.ReadEnvFiles = slices.Compact(inputs.ReadEnvFiles)
-	return newly
+	return newly, unjudged
 }
 
 // readsOnlyDotEnv reports whether the only env file is the one that would be read by default.
@@ -104,16 +117,6 @@ func (s *Source) readsOnlyDotEnv() bool {
 func absolutePath(path string) string {
 	absolute, _ := filepath.Abs(path) // Open has done the same, and has succeeded.
 	return absolute
-}
-
-// isSharedOnPurpose reports whether an env file has the project's defaults, which are meant for all of its stacks.
-func isSharedOnPurpose(ctx context.Context, path string, use envFileUse) bool {
-	return !use.givesCredential && isTrackedByGit(ctx, path)
-}
-
-func isTrackedByGit(ctx context.Context, path string) bool {
-	tracked, err := gitFiles(ctx, filepath.Dir(path), "--cached", "--", ":(literal)"+filepath.Base(path))
-	return err == nil && len(tracked) > 0
 }
 
 // envFileUses has each env file that the deploy names, by its absolute path.
@@ -197,4 +200,24 @@ func (d *Deployment) envFileRisks() ([]project.Risk, error) {
 	}
 	refused, err := d.Check(project.Check{NewEnvFiles: d.newEnvFiles})
 	return refused.Risks, err
+}
+
+// dropUnjudgedEnvFiles takes the files from the gate about which Git has failed to answer. The answer matters only for one that another
+// stack reads, and only the managers know that.
+func (d *Deployment) dropUnjudgedEnvFiles(unjudged map[string]error) error {
+	if len(unjudged) == 0 {
+		return nil
+	}
+	risks, err := d.envFileRisks()
+	if err != nil {
+		return err
+	}
+
+	for _, risk := range risks {
+		if failure := unjudged[risk.Name]; failure != nil {
+			d.stack.git.miss(failure, "%s would be shared with another stack, tracked or not", risk.Name)
+		}
+	}
+	d.newEnvFiles.Files = slices.DeleteFunc(d.newEnvFiles.Files, func(f project.NewEnvFile) bool { return unjudged[f.Path] != nil })
+	return nil
 }

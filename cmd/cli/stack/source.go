@@ -50,6 +50,7 @@ type Source struct {
 	app     appRecord
 	reading reading
 	images  imageFacts
+	git     checkouts
 	// findCommit waits for Git. It is nil unless the files are about to be deployed from a folder.
 	findCommit func(*Stack) project.Commit
 	// fileOfVar has, for each of vars, the absolute path of its env file.

@@ -38,7 +38,9 @@ type Stack struct {
 	secretFiles      []string
 	source           *project.Source // for the cluster's record, if it keeps one
 
-	findCredentials builder.CredentialFinder // set for a deploy
+	git *checkouts // the Source's
+	// findCandidates finds the files that are credential files unless Git tracks them. It is set for a deploy.
+	findCandidates builder.CredentialFinder
 
 	dependsOn map[string]map[string]string // conditions
 	builds    map[string]build
@@ -71,8 +73,7 @@ type binding struct {
 	decided map[string]string // by bindsKey
 	binds   []project.Bind    // for the leader
 
-	before    map[string]swarm.Service // the deployed services, by name
-	oversized map[string][]string      // the tracked files of the writable folders that are past the limits
+	before map[string]swarm.Service // the deployed services, by name
 
 	unfilledBinds []string     // see project.Record
 	packed        []packedPath // see UploadPacked
@@ -93,9 +94,10 @@ type Data struct {
 
 func (s *Source) newStack(name string) *Stack {
 	return &Stack{
-		Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
+		Name: name, files: s.located, git: &s.git,
+		Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
 		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, notBuilt: map[string]string{}, settings: map[string][]labelOrigin{},
-		binding: binding{dir: s.dir, decided: map[string]string{}, oversized: map[string][]string{}},
+		binding: binding{dir: s.dir, decided: map[string]string{}},
 	}
 }
 

@@ -133,15 +133,27 @@ func (j *valueJudge) judgeCredential(ctx context.Context, use fileUse, name stri
 			"Set it in the env file or the shell, or store it with "+j.commandToStore(name))
 	case wasFromShell && !isFromShell:
 		// What Git tracks is the project's default, such as "changeme".
-		if envFile != "" && isTrackedByGit(ctx, envFile) {
+		if envFile == "" {
+			return
+		}
+		isTracked, err := j.source.git.isTracked(ctx, envFile)
+		if err != nil {
+			j.source.git.miss(err, "%s would get its value from %s in place of the shell, tracked or not", name, filepath.Base(envFile))
+		}
+		if isTracked {
 			j.addRisk(name,
 				fmt.Sprintf("the credential %s came from the shell, and would get the default in %s, which Git tracks", name, filepath.Base(envFile)),
 				"Set it in the shell, or store it with "+j.commandToStore(name))
 		}
 	case wasFromFile && isFromShell:
-		replacesDefault := valueInEnvFile(envFile, name) == deployed.Values[name] && isTrackedByGit(ctx, envFile)
-		if replacesDefault {
-			return
+		if valueInEnvFile(envFile, name) == deployed.Values[name] {
+			replacesDefault, err := j.source.git.isTracked(ctx, envFile)
+			if err != nil {
+				j.source.git.miss(err, "%s would get its value from the shell in place of %s, tracked or not", name, filepath.Base(envFile))
+			}
+			if replacesDefault || err != nil {
+				return
+			}
 		}
 		j.addRisk(name, fmt.Sprintf("the shell would change the credential %s, which came from an env file", name),
 			j.fixForChangeInShell(name))

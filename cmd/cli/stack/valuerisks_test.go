@@ -3,7 +3,6 @@ package stack
 import (
 	"cmp"
 	"errors"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -44,11 +43,7 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 	}
 	inDir(tm.T, files...)
 	if step.inGit {
-		for _, args := range [][]string{{"init", "-q"}, {"add", "-f", "."}} {
-			if _, err := runGit(tm.Context(), ".", args...); errors.Is(err, exec.ErrNotFound) {
-				tm.Skip(err)
-			}
-		}
+		track(".")
 	}
 	in := Input{Files: []string{"a.yml"}, Env: strings.Fields(step.shell), Reader: cmp.Or(reader, readerCompose)}
 	if step.isPiped {

@@ -127,7 +127,7 @@ func hiddenFilesRisk(b project.Bind, local project.LocalFiles, nodes string) pro
 	case isUploadable(b):
 		fix = "To upload it read-only, set " + bindSetting(b, project.BindFiles) + ". " + useNode
 	case local.LacksReadOnly && local.Oversized:
-		fix = ifRead + ifWritten + ". For tasks that need its files and write there too, it is too large: " + b.Why
+		fix = ifRead + ifWritten + ". For tasks that need its files and write there too, it cannot be uploaded, since " + b.Why
 	case local.LacksReadOnly:
 		fix = ifRead + ifWritten
 	default:
@@ -168,10 +168,11 @@ func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
 	})
 }
 
-// checkOutgrownFolder refuses a deploy after which tasks would keep the seeds of an earlier one. On the server, they need none.
-func (p *planner) checkOutgrownFolder(b project.Bind) (isAsked bool) {
-	local, hasLocal := p.localFiles(b)
-	if !hasLocal || !local.Oversized || !p.isGated {
+// checkStaleSeeds refuses a deploy after which tasks would keep the seeds of an earlier one, because the folder has grown too large
+// or cannot be read. On the server, they need none.
+func (p *planner) checkStaleSeeds(b project.Bind) (isAsked bool) {
+	i := slices.IndexFunc(p.review.LocalFiles, func(local project.LocalFiles) bool { return local.Path == b.Path && local.Oversized })
+	if i < 0 || !p.isGated {
 		return false
 	}
 
@@ -179,14 +180,18 @@ func (p *planner) checkOutgrownFolder(b project.Bind) (isAsked bool) {
 		source:     b.Source,
 		needsProof: true,
 		isAtRisk: func(node nodePaths) (bool, error) {
-			there, err := node.inspect(b.Source, local.Samples)
+			samples := p.review.LocalFiles[i].Samples
+			if len(samples) == 0 {
+				return true, nil // The client can read nothing there, so nothing shows that it is on the node.
+			}
+			there, err := node.inspect(b.Source, samples)
 			return !there.GetHasSamples(), err
 		},
 		risk: func(nodes string) project.Risk {
 			return project.Risk{
 				Name:  b.Path,
-				Cause: fmt.Sprintf("%s is now too large to upload, so tasks on %s would keep the files of an earlier deploy: %s", b.Path, nodes, b.Why),
-				Fix:   "Keep binds for the folders in it that tasks write to. Or set " + bindSetting(b, project.BindNode) + " to keep the node's folder as it is",
+				Cause: fmt.Sprintf("%s cannot be uploaded, so tasks on %s would keep the files of an earlier deploy: %s", b.Path, nodes, b.Why),
+				Fix:   "Or set " + bindSetting(b, project.BindNode) + " to keep the node's folder as it is",
 			}
 		},
 	})

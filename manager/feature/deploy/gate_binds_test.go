@@ -107,6 +107,7 @@ func TestTheGateOfBinds(t *testing.T) {
 		next                             project.Project
 		disks                            nodeDisks
 		removed, oversized, beforeBuilds bool
+		unsampled                        bool
 		user, allow                      string
 		want                             []string // in the refusal; none: the plan passes
 	}{
@@ -144,7 +145,9 @@ func TestTheGateOfBinds(t *testing.T) {
 			disks: nodeDisks{"/srv/conf": "other"}},
 
 		{name: "outgrown", before: []project.Project{checkout("/p web ./dist:/www+")}, next: unsent("v1", "/p/dist:/www"), oversized: true,
-			disks: nodeDisks{"/p/dist": "other"}, want: []string{"too large"}},
+			disks: nodeDisks{"/p/dist": "other"}, want: []string{"would keep the files"}},
+		{name: "unreadable", before: []project.Project{checkout("/p web ./dist:/www+")}, next: unsent("v1", "/p/dist:/www"), oversized: true,
+			unsampled: true, disks: nodeDisks{"/p/dist": "same"}, want: []string{"would keep the files"}},
 		{name: "outgrown on the server", before: []project.Project{checkout("/p web ./dist:/www+")}, next: unsent("v1", "/p/dist:/www"), oversized: true,
 			disks: nodeDisks{"/p/dist": "same"}},
 
@@ -175,6 +178,9 @@ func TestTheGateOfBinds(t *testing.T) {
 				review.BeforeBuilds = test.beforeBuilds
 				if test.oversized {
 					review.LocalFiles[0].Oversized = true
+				}
+				if test.unsampled {
+					review.LocalFiles[0].Samples = nil
 				}
 
 				got := c.refusalsWithDisks(test.disks, test.next, review, api.Author{User: test.user})

@@ -103,7 +103,7 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 		// The nodes have the seeds of earlier deploys there, and would get no more.
 		local, _ := p.localFiles(b)
 		p.checkHiddenFiles(b, local, false)
-	case !p.checkOutgrownFolder(b):
+	case !p.checkStaleSeeds(b):
 		p.describeSeeds(b, names)
 	}
 	return nil

@@ -58,7 +58,7 @@ func addContext(opt *client.SolveOpt, o Options) (err error) {
 		return err
 	}
 	for name, where := range o.Contexts {
-		if isRemote(where) || strings.Contains(where, "://") || strings.HasPrefix(where, "target:") {
+		if isFetchedContext(where) {
 			opt.FrontendAttrs["context:"+name] = where
 			continue
 		}
@@ -96,6 +96,11 @@ func (s *sources) dir(name, path string) error {
 	}
 	s.opt.LocalMounts[name] = fs
 	return nil
+}
+
+// isFetchedContext reports whether a further context is no folder of this machine.
+func isFetchedContext(where string) bool {
+	return isRemote(where) || strings.Contains(where, "://") || strings.HasPrefix(where, "target:")
 }
 
 // furtherContext serves a directory without what its .dockerignore lists. BuildKit would read that file itself, but only as UTF-8.

@@ -4,16 +4,19 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/util/grpcerrors"
@@ -85,7 +88,7 @@ func withCredentialFiles(ctx context.Context, o Options, opt client.SolveOpt) (c
 	}
 
 	var files []CredentialFile
-	for _, folder := range localContexts(o, opt) {
+	for _, folder := range localContexts(o, func() []byte { return servedDockerfile(opt) }) {
 		for _, name := range o.FindCredentials(folder.path, folder.mayLeak) {
 			content, err := os.ReadFile(filepath.Join(folder.path, name))
 			if os.IsPermission(err) {
@@ -105,6 +108,22 @@ func withCredentialFiles(ctx context.Context, o Options, opt client.SolveOpt) (c
 	return metadata.AppendToOutgoingContext(ctx, CredentialFilesKey, string(text)), err
 }
 
+// CredentialFilesByContext returns, without a build, each local context with what FindCredentials would find there. It may read Stdin.
+func (o Options) CredentialFilesByContext() iter.Seq2[string, []string] {
+	readText := sync.OnceValue(func() []byte {
+		_, text, _ := readDockerfile(cmp.Or(o.Dockerfile, filepath.Join(o.Context, "Dockerfile")), o.Stdin) // The build reports an error.
+		return text
+	})
+
+	return func(yield func(string, []string) bool) {
+		for _, folder := range localContexts(o, readText) {
+			if !yield(folder.path, o.FindCredentials(folder.path, folder.mayLeak)) {
+				return
+			}
+		}
+	}
+}
+
 // localContext is a folder that a build takes files from.
 type localContext struct {
 	path, ignoreFile string
@@ -113,14 +132,14 @@ type localContext struct {
 	copies func() []dockerfile.Copy
 }
 
-func localContexts(o Options, opt client.SolveOpt) (folders []localContext) {
-	copies := func() []dockerfile.Copy { return dockerfile.FinalCopies(servedDockerfile(opt), o.Args, o.Target) }
+func localContexts(o Options, readText func() []byte) (folders []localContext) {
+	copies := func() []dockerfile.Copy { return dockerfile.FinalCopies(readText(), o.Args, o.Target) }
 
 	if o.Context != "-" && !isRemote(o.Context) {
 		folders = append(folders, localContext{path: o.Context, ignoreFile: ignoreFileOf(o.Context, o.Dockerfile), isMain: true, copies: copies})
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Contexts)) {
-		if folder := o.Contexts[name]; opt.LocalMounts[name] != nil {
+		if folder := o.Contexts[name]; !isFetchedContext(folder) {
 			folders = append(folders, localContext{path: folder, ignoreFile: filepath.Join(folder, ignoreFile), copies: copies})
 		}
 	}
