@@ -142,15 +142,34 @@ func (s *Source) cutVariables(dotEnv bool) (found []cutValue) {
 
 // judgeCutValues objects to each cut value that the stack would newly get. One that is deployed stays: it is the database's real password.
 func (s *Source) judgeCutValues(ctx context.Context, stack *Stack, dotEnv bool) {
-	for _, cut := range s.reading.cutKeys {
-		use := project.Use{Kind: project.UseEnvFile, Key: cut.name}
-		isSent := slices.Equal(variables.Read(stack.Services[cut.service], use), []string{cut.value})
-		if isSent && !s.app.hasValue(cut) {
-			s.objectToCut(stack, cut, "services", cut.service, "env_file")
+	cuts, uses := s.cutVariables(dotEnv), s.reading.uses
+	if len(cuts)+len(s.reading.cutKeys) == 0 {
+		return
+	}
+
+	deployed := s.app.deployedEntries()
+	atRisk := map[stackfile.Cut]bool{}
+	objectTo := func(cut cutValue, path ...string) {
+		switch {
+		case deployed[cut.name+"="+cut.value]:
+		case s.preview != nil: // Each preview is a new stack, and reads the files that production may run on.
+			stack.warn(s.describeCut(cut.Cut)+". "+cutFix, path...)
+		case !atRisk[cut.Cut]:
+			atRisk[cut.Cut] = true
+			stack.addRisk(project.Risk{Name: cut.Key, Cause: s.describeCut(cut.Cut), Fix: cutFix})
 		}
 	}
 
-	cuts, uses := s.cutVariables(dotEnv), s.reading.uses
+	environments := map[string]types.Mapping{}
+	for key, spec := range stack.Services {
+		environments[key] = environmentOf(spec)
+	}
+	for _, cut := range s.reading.cutKeys {
+		if sent, isSent := environments[cut.service][cut.name]; isSent && sent == cut.value {
+			objectTo(cut, "services", cut.service, "env_file")
+		}
+	}
+
 	if len(cuts) > 0 && !s.app.takesSource {
 		uses = s.findUses(ctx, stack.Name)
 	}
@@ -160,8 +179,8 @@ func (s *Source) judgeCutValues(ctx context.Context, stack *Stack, dotEnv bool) 
 			have := variables.Read(new(s.app.services[use.Object].Spec), use.Use)
 			return have != nil && slices.Equal(have, variables.Read(stack.Services[use.path[1]], use.Use))
 		}
-		if len(fed) > 0 && !s.app.hasValue(cut) && !slices.ContainsFunc(fed, isDeployedAt) {
-			s.objectToCut(stack, cut, fed[0].path...)
+		if len(fed) > 0 && !slices.ContainsFunc(fed, isDeployedAt) {
+			objectTo(cut, fed[0].path...)
 		}
 	}
 }
@@ -174,31 +193,18 @@ func (s *Source) feeds(stack *Stack, variable string, use fileUse) bool {
 	return !isOverridden && !isLeftOut && slices.Contains(variables.NamesIn(use.Use), variable)
 }
 
-// hasValue reports whether the record or any service has a cut value under its name.
-func (a *appRecord) hasValue(cut cutValue) bool {
-	if recorded, found := a.deployedFrom.Values[cut.name]; found && recorded == cut.value {
-		return true
+// deployedEntries has NAME=VALUE for all values of the record and of any service.
+func (a *appRecord) deployedEntries() map[string]bool {
+	entries := map[string]bool{}
+	for name, value := range a.deployedFrom.Values {
+		entries[name+"="+value] = true
 	}
-
 	for _, service := range a.services {
-		if slices.Contains(orZero(service.Spec.TaskTemplate.ContainerSpec).Env, cut.name+"="+cut.value) {
-			return true
+		for _, entry := range orZero(service.Spec.TaskTemplate.ContainerSpec).Env {
+			entries[entry] = true
 		}
 	}
-	return false
-}
-
-func (s *Source) objectToCut(stack *Stack, cut cutValue, path ...string) {
-	// Each preview is a new stack, and reads the files that production may run on.
-	if s.preview != nil {
-		stack.warn(s.describeCut(cut.Cut)+". "+cutFix, path...)
-		return
-	}
-
-	risk := project.Risk{Name: cut.Key, Cause: s.describeCut(cut.Cut), Fix: cutFix}
-	if !slices.Contains(stack.risks, risk) {
-		stack.addRisk(risk)
-	}
+	return entries
 }
 
 // logCutValues is for a command that only prints the files, and does not know what is deployed.

@@ -25,11 +25,14 @@ import (
 
 const dotEnvName = ".env"
 
+// maxEnvironment is the managers' bound on each list of a spec.
+const maxEnvironment = 10_000
+
 // serviceEnvFile is one entry of a service's env_file.
 type serviceEnvFile struct {
-	service string // its key in the Compose file
-	name    string // from the project's folder
-	keys    []string
+	service string   // its key in the Compose file
+	name    string   // from the project's folder
+	keys    []string // sorted
 	missing bool
 }
 
@@ -68,6 +71,16 @@ func ImportVariables(name string, r io.Reader) (values map[string]string, warnin
 		return nil, warnings, fmt.Errorf("%s has no variables: want lines of NAME=VALUE", name)
 	}
 	return values, warnings, nil
+}
+
+// checkEnvironmentSizes refuses at once what the managers would. To hide that many values in their refusal would take many seconds.
+func (s *Stack) checkEnvironmentSizes() error {
+	for key, spec := range sorted(s.Services) {
+		if count := len(spec.TaskTemplate.ContainerSpec.Env); count > maxEnvironment {
+			return fmt.Errorf("%sthe service has %d variables, but can have at most %d: give it the others as a file", s.place("services", key), count, maxEnvironment)
+		}
+	}
+	return nil
 }
 
 // noteEnvFiles takes the env files out of a project that are missing and whose values the cluster has.
@@ -128,9 +141,15 @@ func (a *appRecord) standsInFor(file string) bool {
 
 // declares reports whether the key environment of a service has a name, which then wins over its env files.
 func (s *Source) declares(service, key string) bool {
-	return slices.ContainsFunc(s.reading.uses, func(use fileUse) bool {
-		return use.Kind == project.UseEnv && use.Object == service && use.Key == key
-	})
+	if s.reading.declared == nil {
+		s.reading.declared = map[[2]string]bool{}
+		for _, use := range s.reading.uses {
+			if use.Kind == project.UseEnv {
+				s.reading.declared[[2]string{use.Object, use.Key}] = true
+			}
+		}
+	}
+	return s.reading.declared[[2]string{service, key}]
 }
 
 func (s *Source) keepMissingEnvFiles(stack *Stack) {
@@ -143,20 +162,24 @@ func (s *Source) keepMissingEnvFiles(stack *Stack) {
 		if s.isText() && !s.app.standsInFor(file.name) {
 			stack.refuse("the cluster has no values of "+file.name+": use environment, with variables", "services", file.service, "env_file")
 		}
+
 		var kept []string
+		have, added := environmentOf(spec), map[string]string{}
 		for key, value := range sorted(s.app.valuesOfEnvFile(spec.Name, file.name)) {
-			use := project.Use{Kind: project.UseEnvFile, Key: key}
+			other, hasOther := have[key]
 			// Without a record, a value that another env file still gives is taken to be that file's.
-			fromOtherFile := !s.app.knowsFiles() && slices.Equal(variables.Read(spec, use), []string{value})
+			fromOtherFile := !s.app.knowsFiles() && hasOther && other == value
 			if fromOtherFile || s.declares(spec.Name, key) || s.inLaterEnvFile(i, key) {
 				continue
 			}
 			file.keys = append(file.keys, key)
-			variables.Write(spec, use, []string{value})
+			added[key] = value
 			if _, isSet := s.app.set[key]; !isSet {
 				kept = append(kept, key)
 			}
 		}
+		variables.WriteEnvironment(spec, added)
+
 		// A missing file is routine in CI. Only a guess at its keys needs a warning.
 		if len(kept) > 0 && !s.isText() && !s.app.knowsFiles() {
 			stack.warnOfMissingValue(fmt.Sprintf("%s is missing, so these keep their deployed values: %.500s", file.name, strings.Join(kept, ", ")), "services", file.service, "env_file")
@@ -168,7 +191,8 @@ func (s *Source) keepMissingEnvFiles(stack *Stack) {
 func (s *Source) inLaterEnvFile(index int, key string) bool {
 	files := s.reading.envFiles
 	return slices.ContainsFunc(files[index+1:], func(later serviceEnvFile) bool {
-		return later.service == files[index].service && slices.Contains(later.keys, key)
+		_, hasKey := slices.BinarySearch(later.keys, key)
+		return later.service == files[index].service && hasKey
 	})
 }
 
@@ -179,14 +203,19 @@ func (a *appRecord) valuesOfEnvFile(service, file string) map[string]string {
 		return types.NewMappingWithEquals(own).ToMapping()
 	}
 	own, ofOthers := map[string]string{}, map[string]string{}
+	environments := map[string]types.Mapping{} // by service
 	for _, use := range a.deployedFrom.Uses {
-		have := variables.Read(a.lastSpec(use.Object), use)
+		if environments[use.Object] == nil {
+			environments[use.Object] = environmentOf(a.lastSpec(use.Object))
+		}
+
+		value, hasValue := environments[use.Object][use.Key]
 		switch {
-		case use.File != file || have == nil:
+		case use.File != file || !hasValue:
 		case use.Object == service:
-			own[use.Key] = have[0]
+			own[use.Key] = value
 		default:
-			ofOthers[use.Key] = have[0]
+			ofOthers[use.Key] = value
 		}
 	}
 	if len(own) > 0 {

@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -22,6 +23,28 @@ func TestEveryEnvFileHasLimits(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			writeTree(t, map[string]string{"a.yml": test.compose, "sub/b.yml": service, test.envFile: tooDeep})
 			contains(t, outcome(t, testCluster(), "shop", Input{Reader: readerCompose}), ".env:1: defaults are nested more than 100 deep")
+		})
+	}
+}
+
+func TestTheNumberOfVariablesIsLimited(t *testing.T) {
+	tests := []struct {
+		name, reader, want string
+		count              int
+	}{
+		{name: "at the limit", reader: readerCompose, count: maxEnvironment, want: "!at most"},
+		{name: "past it", reader: readerCompose, count: maxEnvironment + 1, want: "services.a: the service has 10001 variables"},
+		{name: "with Docker's reader", reader: readerDocker, count: maxEnvironment + 1, want: "services.a: the service has 10001 variables"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			var lines strings.Builder
+			for i := range test.count {
+				fmt.Fprintf(&lines, "K%d=1\n", i)
+			}
+			inDir(t, "a.yml", "services: {a: {image: a, env_file: a.env}}", "a.env", lines.String())
+
+			contains(t, outcome(t, testCluster(), "shop", Input{Reader: test.reader}), test.want)
 		})
 	}
 }

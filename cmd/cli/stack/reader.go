@@ -17,6 +17,9 @@ func (c *cluster) read(ctx context.Context, source *Source, name string, log io.
 		if err != nil {
 			return nil, err
 		}
+		if err := s.checkEnvironmentSizes(); err != nil {
+			return nil, err
+		}
 		s.useNodePaths()
 		return s, c.check(ctx, s)
 	}

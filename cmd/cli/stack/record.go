@@ -36,6 +36,7 @@ type reading struct {
 	// ofIncludes has the values that included files have from env files of their own.
 	ofIncludes map[string]string
 	envFiles   []serviceEnvFile
+	declared   map[[2]string]bool // by service and key: see declares
 	profiles   []string
 	// lacksEnvFile is set if the values that came from env files are kept. See Source.lacksEnvFile.
 	lacksEnvFile bool

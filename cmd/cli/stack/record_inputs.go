@@ -157,12 +157,13 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 			path = filepath.Join(s.dir, path)
 		}
 
+		environment := environmentOf(spec)
 		for _, key := range file.keys {
 			_, isSet := s.app.set[key]
 			isOverridden := isSet || s.declares(spec.Name, key) || s.inLaterEnvFile(i, key)
-			values := variables.Read(spec, project.Use{Kind: project.UseEnvFile, Key: key})
-			if !file.missing && !isOverridden && len(values) > 0 {
-				note(path, isCredential(key, values[0]))
+			value, hasValue := environment[key]
+			if !file.missing && !isOverridden && hasValue {
+				note(path, uses[path].givesCredential || isCredential(key, value))
 			}
 		}
 		use := uses[path]

@@ -204,7 +204,7 @@ func (j *valueJudge) changesCredential(use fileUse, name string) bool {
 	}
 
 	if recorded, isRecorded := app.deployedFrom.Values[name]; isRecorded {
-		values := withValue(j.values, name, recorded)
+		values := j.valuesWith(use.Use, name, recorded)
 		return isCredentialAt(use.Use, name, values) && renderUse(use.Use, values) != renderUse(use.Use, j.values)
 	}
 
@@ -213,11 +213,18 @@ func (j *valueJudge) changesCredential(use fileUse, name string) bool {
 		return false
 	}
 	isWholeValue := renderUse(use.Use, map[string]string{name: deployed[0]}) == deployed[0]
-	return isWholeValue || isCredentialAt(use.Use, name, withValue(j.values, name, "unknown-value"))
+	return isWholeValue || isCredentialAt(use.Use, name, j.valuesWith(use.Use, name, "unknown-value"))
 }
 
-func withValue(values types.Mapping, name, value string) types.Mapping {
-	return types.Mapping{name: value}.Merge(values)
+// valuesWith returns the values of a place's variables, with another value for one of them.
+func (j *valueJudge) valuesWith(use project.Use, name, value string) map[string]string {
+	values := map[string]string{name: value}
+	for _, other := range variables.NamesIn(use) {
+		if own, hasValue := j.values[other]; hasValue && other != name {
+			values[other] = own
+		}
+	}
+	return values
 }
 
 // renderUse returns the text of a place. It is empty if the place requires a value that is not given.
@@ -264,8 +271,10 @@ func isCredentialAt(use project.Use, name string, values map[string]string) bool
 func (j *valueJudge) judgeKeysOfEnvFiles(service string, spec *swarm.ServiceSpec) {
 	wanted := environmentOf(spec)
 	before := environmentOf(j.source.app.lastSpec(spec.Name))
+	moved := valuesUnderNewKeys(before, wanted)
+	envFileOf := j.source.envFileFinder(service, spec)
 	for key, deployed := range sorted(before) {
-		if wanted[key] != "" || !isCredential(key, deployed) || isUnderNewKey(deployed, before, wanted) {
+		if wanted[key] != "" || moved[deployed] || !isCredential(key, deployed) {
 			continue
 		}
 
@@ -275,48 +284,55 @@ func (j *valueJudge) judgeKeysOfEnvFiles(service string, spec *swarm.ServiceSpec
 			continue
 		}
 
-		if file := j.source.envFileOf(service, spec, key); file != "" {
+		if file := envFileOf(key); file != "" {
 			j.addRisk(key, fmt.Sprintf("service %s would lose the credential %s, because %s has no value for it", spec.Name, key, file),
 				fmt.Sprintf(`Put it back, or remove it first with "skein env unset --stack %s %s"`, shellquote.Word(j.stack.Name), shellquote.Word(key)))
 		}
 	}
 }
 
-// isUnderNewKey reports whether a value has moved to a key that did not have it, as when that key is renamed.
-func isUnderNewKey(value string, before, after types.Mapping) bool {
-	for key := range after {
-		if after[key] == value && before[key] != value {
-			return true
+// valuesUnderNewKeys returns the values that have moved to a key that did not have them, as when that key is renamed.
+func valuesUnderNewKeys(before, after types.Mapping) map[string]bool {
+	moved := map[string]bool{}
+	for key, value := range after {
+		if before[key] != value {
+			moved[value] = true
 		}
 	}
-	return false
+	return moved
 }
 
-// envFileOf names the env_file that has given a service a key. It is empty if none has, or if the Compose files have dropped that file.
-func (s *Source) envFileOf(service string, spec *swarm.ServiceSpec, key string) string {
+// envFileFinder returns a function that names the env_file that has given a service a key. The name is empty if none has, or if the
+// Compose files have dropped that file.
+func (s *Source) envFileFinder(service string, spec *swarm.ServiceSpec) func(key string) string {
 	deployed := s.app.deployedFrom
+	fileOfKey := map[string]string{}
 	for _, use := range deployed.Uses {
-		if use.Object != spec.Name || use.Key != key || !variables.InEnvironment(use) {
-			continue
+		if use.Object == spec.Name && variables.InEnvironment(use) {
+			fileOfKey[use.Key] = use.File
 		}
-		isRead := slices.ContainsFunc(s.reading.envFiles, func(f serviceEnvFile) bool { return f.service == service && f.name == use.File })
-		if !isRead {
-			return ""
-		}
-		return use.File
 	}
 
 	// Docker's reader does not say what its env files have. Their keys are those that the recorded environment lacks.
-	hasEnvFile := slices.ContainsFunc(s.files, func(f stackfile.File) bool {
-		_, isWritten := valueAt(f.Text, []string{"services", service, "env_file"})
-		return isWritten
+	isReadByDocker := sync.OnceValue(func() bool {
+		return len(s.reading.envFiles) == 0 && slices.ContainsFunc(s.files, func(f stackfile.File) bool {
+			_, isWritten := valueAt(f.Text, []string{"services", service, "env_file"})
+			return isWritten
+		})
 	})
-	isReadByDocker := hasEnvFile && len(s.reading.envFiles) == 0
 	isRecorded := len(deployed.Files) > 0 && !deployed.Outdated
-	if isReadByDocker && isRecorded && !variables.RunsOnce(spec) { // A job still has the keys that were unset.
-		return "its env_file"
+
+	return func(key string) string {
+		file, isKnown := fileOfKey[key]
+		isRead := slices.ContainsFunc(s.reading.envFiles, func(f serviceEnvFile) bool { return f.service == service && f.name == file })
+		switch {
+		case isKnown && isRead:
+			return file
+		case !isKnown && isRecorded && !variables.RunsOnce(spec) && isReadByDocker(): // A job still has the keys that were unset.
+			return "its env_file"
+		}
+		return ""
 	}
-	return ""
 }
 
 func environmentOf(spec *swarm.ServiceSpec) types.Mapping {

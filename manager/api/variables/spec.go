@@ -52,6 +52,21 @@ func Write(spec *swarm.ServiceSpec, use project.Use, value []string) {
 	}
 }
 
+// WriteEnvironment is Write for many keys of the environment. Write searches all of it for each.
+func WriteEnvironment(spec *swarm.ServiceSpec, values map[string]string) {
+	c := spec.TaskTemplate.ContainerSpec
+	c.Env = slices.DeleteFunc(c.Env, func(entry string) bool {
+		key, _, _ := strings.Cut(entry, "=")
+		_, isReplaced := values[key]
+		return isReplaced
+	})
+
+	for key, value := range values {
+		c.Env = append(c.Env, key+"="+value)
+	}
+	slices.Sort(c.Env) // as both readers of Compose files do
+}
+
 // InEnvironment reports whether a use is an entry of a service's environment.
 func InEnvironment(use project.Use) bool {
 	return use.Kind == project.UseEnv || use.Kind == project.UseEnvFile

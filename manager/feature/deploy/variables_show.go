@@ -133,6 +133,14 @@ func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source)
 // folderVariables lists what the last deploy took from its shell and its env files, unless it was set since.
 func folderVariables(source project.Source, current revision, set appvars.Set) (list []project.Variable) {
 	users := map[[2]string][]string{} // by name and value, since two env files may disagree
+
+	envFileKeys := variables.EnvFileKeys{}
+	envFileKeys.Add(source.Uses)
+	ofEnvFiles := map[string]map[string]string{} // by service
+	for name, svc := range current.Services {
+		ofEnvFiles[name] = envFileKeys.ValuesIn(svc.Spec)
+	}
+
 	for _, use := range source.Uses {
 		values := map[string]string{}
 		for _, name := range variables.NamesIn(use) {
@@ -140,8 +148,8 @@ func folderVariables(source project.Source, current revision, set appvars.Set) (
 				values[name] = value
 			}
 		}
-		if have := variables.Read(current.Services[use.Object].Spec, use); have != nil && use.Kind == project.UseEnvFile {
-			values[use.Key] = have[0]
+		if value, hasValue := ofEnvFiles[use.Object][use.Key]; hasValue && use.Kind == project.UseEnvFile {
+			values[use.Key] = value
 		}
 		for name, value := range values {
 			users[[2]string{name, value}] = withName(users[[2]string{name, value}], cmp.Or(use.Object, use.Key))
