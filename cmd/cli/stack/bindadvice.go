@@ -23,8 +23,8 @@ func (s *Stack) adviseOnBinds(binds []project.Bind) {
 }
 
 func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
-	if isUnfetched(s.bound[b.Source].seedsFailure) {
-		return "" // The cause has its cure.
+	if failure := s.bound[b.Source].seedsFailure; failure != nil && !isPastLimits(failure) {
+		return "" // What cannot be read needs a repair, and no other kind of bind.
 	}
 	if advice := s.contextAdvice(b.Source); advice != "" && b.Relative {
 		return advice

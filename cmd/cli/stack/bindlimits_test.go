@@ -110,6 +110,10 @@ func TestAFolderThatCannotBeRead(t *testing.T) {
 			s.before = test.before
 			binds := s.readBinds()
 			s.addSeeds(t.Context(), binds)
+			s.adviseOnBinds(binds)
+			if test.tellsGate {
+				contains(t, binds[0].Why, `!"files"`)
+			}
 
 			var seeds []string
 			for _, f := range binds[0].Seeds {
