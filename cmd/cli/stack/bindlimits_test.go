@@ -124,7 +124,7 @@ func TestAFolderThatCannotBeRead(t *testing.T) {
 			}
 
 			local := s.sampleBinds(binds)
-			if tellsGate := len(local) > 0 && local[0].Oversized; tellsGate != test.tellsGate {
+			if tellsGate := len(local) > 0 && local[0].SeedsFailed; tellsGate != test.tellsGate {
 				t.Errorf("the gate is told %+v", local)
 			}
 

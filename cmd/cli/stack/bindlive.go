@@ -34,9 +34,9 @@ func (s *Stack) sampleBinds(binds []project.Bind) (all []project.LocalFiles) {
 		}
 
 		local := project.LocalFiles{Path: b.Path, Source: nodePath(b.Source), Samples: newestAndOldest(b.Source, names)}
-		local.Oversized = bound.seedsFailure != nil
+		local.SeedsFailed = bound.seedsFailure != nil
 		local.LacksReadOnly = b.Relative && len(bound.writable) > 0 && s.writerOf(b.Source) == ""
-		if len(local.Samples) > 0 || local.Oversized {
+		if len(local.Samples) > 0 || local.SeedsFailed {
 			all = append(all, local)
 		}
 	}
@@ -128,5 +128,5 @@ func (s *Stack) mayBeRefused(b project.Bind) bool {
 	mounts := s.deployedMounts(filepath.Join(s.dir, b.Path))
 	isNew := len(mounts) == 0 && len(b.Seeds) == 0
 	isWholeProject := b.Path == "." && len(mounts) > 0
-	return isNew || isWholeProject || s.localFiles[i].Oversized
+	return isNew || isWholeProject || s.localFiles[i].SeedsFailed
 }

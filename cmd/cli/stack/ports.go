@@ -56,7 +56,7 @@ func (c *converter) addPorts(spec *swarm.ServiceSpec) {
 			addrs[key] = slices.DeleteFunc(addrs[key], isAllAddresses)
 		}
 	}
-	hostaddr.Set(spec, addrs, true)
+	hostaddr.Set(spec, addrs)
 }
 
 func isAllAddresses(a netip.Addr) bool { return !a.IsValid() }
@@ -106,7 +106,7 @@ func (s *Source) addDockerAddresses(stack *Stack, files []docker.ConfigFile) {
 				addrs[key] = slices.DeleteFunc(list, isAllAddresses)
 			}
 		}
-		hostaddr.Set(spec, addrs, true)
+		hostaddr.Set(spec, addrs)
 		for _, key := range hostaddr.Unused(spec) {
 			if addrs[key] != nil { // a later file has replaced the port
 				delete(spec.Labels, key)

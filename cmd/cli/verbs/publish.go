@@ -110,7 +110,7 @@ func (f *portFlag) apply(spec *swarm.ServiceSpec, before []swarm.PortConfig) {
 		delete(labels, key)
 	}
 	spec.Labels = labels
-	hostaddr.Set(spec, f.addrs, true)
+	hostaddr.Set(spec, f.addrs)
 	var ports []swarm.PortConfig
 	for _, p := range spec.EndpointSpec.Ports {
 		if f.addrs[hostaddr.Key(p)] == nil || !slices.Contains(ports, p) { // it is named once for each address

@@ -114,13 +114,13 @@ func Parse(text string) (netip.Addr, error) {
 }
 
 // Set writes addresses, by Key, to the labels of a spec that has its ports. A port with the zero Addr among them answers on all. It gets no
-// label, unless it is private and the cluster takes the value Public.
-func Set(spec *swarm.ServiceSpec, addrs map[string][]netip.Addr, takesPublic bool) {
+// label, unless it is private: then it gets the value Public.
+func Set(spec *swarm.ServiceSpec, addrs map[string][]netip.Addr) {
 	labels, private := spec.Labels, knownport.PrivateOf(spec)
 	for key, list := range addrs {
 		if slices.Contains(list, netip.Addr{}) {
 			delete(labels, key)
-			if takesPublic && slices.ContainsFunc(private, func(p knownport.Private) bool { return Key(p.PortConfig) == key }) {
+			if slices.ContainsFunc(private, func(p knownport.Private) bool { return Key(p.PortConfig) == key }) {
 				labels[key] = Public
 			}
 			continue

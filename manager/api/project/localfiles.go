@@ -13,8 +13,9 @@ type LocalFiles struct {
 	Samples []FileSample
 	// LacksReadOnly says that only a missing :ro keeps the files from being uploaded.
 	LacksReadOnly bool `json:",omitempty"`
-	// Oversized says that the files which git tracks there are past the limits for seeds.
-	Oversized bool `json:",omitempty"`
+	// SeedsFailed says that the files which git tracks there are past the limits for seeds, or cannot be read. There may be no Samples
+	// then. Clients and managers of 0.16.0 know it by its name in JSON.
+	SeedsFailed bool `json:"Oversized,omitempty"`
 }
 
 // FileSample describes a file without its content.

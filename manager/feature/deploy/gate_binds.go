@@ -126,7 +126,7 @@ func hiddenFilesRisk(b project.Bind, local project.LocalFiles, nodes string) pro
 	switch {
 	case isUploadable(b):
 		fix = "To upload it read-only, set " + bindSetting(b, project.BindFiles) + ". " + useNode
-	case local.LacksReadOnly && local.Oversized:
+	case local.LacksReadOnly && local.SeedsFailed:
 		fix = ifRead + ifWritten + ". For tasks that need its files and write there too, it cannot be uploaded, since " + b.Why
 	case local.LacksReadOnly:
 		fix = ifRead + ifWritten
@@ -171,7 +171,7 @@ func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
 // checkStaleSeeds refuses a deploy after which tasks would keep the seeds of an earlier one, because the folder has grown too large
 // or cannot be read. On the server, they need none.
 func (p *planner) checkStaleSeeds(b project.Bind) (isAsked bool) {
-	i := slices.IndexFunc(p.review.LocalFiles, func(local project.LocalFiles) bool { return local.Path == b.Path && local.Oversized })
+	i := slices.IndexFunc(p.review.LocalFiles, func(local project.LocalFiles) bool { return local.Path == b.Path && local.SeedsFailed })
 	if i < 0 || !p.isGated {
 		return false
 	}

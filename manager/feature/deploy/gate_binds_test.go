@@ -177,7 +177,7 @@ func TestTheGateOfBinds(t *testing.T) {
 				review.Allow = strings.Fields(test.allow)
 				review.BeforeBuilds = test.beforeBuilds
 				if test.oversized {
-					review.LocalFiles[0].Oversized = true
+					review.LocalFiles[0].SeedsFailed = true
 				}
 				if test.unsampled {
 					review.LocalFiles[0].Samples = nil
