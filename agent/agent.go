@@ -150,7 +150,7 @@ func New(cfg Config) (*Agent, error) {
 	}
 	a.gate.Refused, a.news = a.kept.current().Refused, make(chan struct{}, 1)
 	a.tasks = task.New(task.Config{Executor: gatedExecutor{&a.kept, a.tables, cfg.NewlySilent}, Report: a.report, Dependency: a.dependency, Log: cfg.Log})
-	file, err := openJournal(filepath.Join(cfg.StateDir, "agent.journal"), a.replay)
+	file, err := openJournal(filepath.Join(cfg.StateDir, journalFile), a.known.replayer(cfg.Log))
 	if err != nil {
 		return nil, fmt.Errorf("agent: %w", err)
 	}
@@ -346,20 +346,6 @@ func (a *Agent) rankForOOM(assignments []*api.Assignment) {
 	for _, assignment := range assignments {
 		if api.TaskState(assignment.Desired) < api.TaskRemove {
 			ranker.RankForOOM(assignment)
-		}
-	}
-}
-
-// replay merges a frame of the journal while it is loaded. A frame that does not fit is skipped: managers will say it again.
-func (a *Agent) replay(f frame) {
-	switch m := f.msg.(type) {
-	case *api.ManagerMessage:
-		if err := a.known.merge(m); err != nil {
-			a.cfg.Log.Warn("skip a message in the agent's journal", "err", err)
-		}
-	case *api.StatusBatch:
-		for _, r := range m.Reports {
-			a.known.reports[r.TaskId] = r
 		}
 	}
 }

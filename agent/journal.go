@@ -22,6 +22,8 @@ import (
 // reads it and goes on. It survives the end of the daemon, not necessarily that of the machine, which ends the containers too: so
 // nothing is synced. A torn or damaged end is cut off. Write errors (a full disk) cost memory of a restart, not the running node.
 
+const journalFile = "agent.journal"
+
 // Kinds of frames.
 const (
 	frameManager byte = 1 // api.ManagerMessage
@@ -60,16 +62,7 @@ func openJournal(path string, replay func(frame)) (*journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open journal: %w", err)
 	}
-	j := &journal{path: path, f: f}
-	r := bufio.NewReaderSize(f, 1<<16)
-	for {
-		fr, n, err := readFrame(r)
-		if err != nil {
-			break // the end, or a torn one
-		}
-		replay(fr)
-		j.size += n
-	}
+	j := &journal{path: path, f: f, size: replayFrames(f, replay)}
 	_, err = f.Seek(j.size, io.SeekStart)
 	if err := errors.Join(err, f.Truncate(j.size)); err != nil { // frames behind a torn one would be lost
 		f.Close()
@@ -77,6 +70,19 @@ func openJournal(path string, replay func(frame)) (*journal, error) {
 	}
 	j.base = j.size
 	return j, nil
+}
+
+// replayFrames calls replay for each whole frame of a journal, and returns their size.
+func replayFrames(journal io.Reader, replay func(frame)) (size int64) {
+	r := bufio.NewReaderSize(journal, 1<<16)
+	for {
+		fr, n, err := readFrame(r)
+		if err != nil {
+			return size // the end, or a torn one
+		}
+		replay(fr)
+		size += n
+	}
 }
 
 func readFrame(r io.Reader) (frame, int64, error) {

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -81,6 +82,22 @@ func (k *knowledge) merge(m *api.ManagerMessage) error {
 		return k.mergeTable(x.Table)
 	}
 	return nil
+}
+
+// replayer returns what merges the frames of a journal while it is loaded. A frame that does not fit is skipped: managers will say it again.
+func (k *knowledge) replayer(log *slog.Logger) func(frame) {
+	return func(f frame) {
+		switch m := f.msg.(type) {
+		case *api.ManagerMessage:
+			if err := k.merge(m); err != nil {
+				log.Warn("skip a message in the agent's journal", "err", err)
+			}
+		case *api.StatusBatch:
+			for _, r := range m.Reports {
+				k.reports[r.TaskId] = r
+			}
+		}
+	}
 }
 
 func (k *knowledge) mergeAssignments(u *api.AssignmentUpdate) error {

@@ -81,7 +81,7 @@ func TestDependenciesStayInMemory(t *testing.T) {
 	a := &Agent{cfg: Config{Log: slog.New(slog.DiscardHandler)}, known: newKnowledge()}
 	a.tasks = task.New(task.Config{Report: func(*api.TaskReport) {}, Log: a.cfg.Log})
 	var err error
-	if a.file, err = openJournal(path, a.replay); err != nil {
+	if a.file, err = openJournal(path, a.known.replayer(a.cfg.Log)); err != nil {
 		t.Fatal(err)
 	}
 	say := func(m *api.ManagerMessage) {
@@ -117,7 +117,7 @@ func TestDependenciesStayInMemory(t *testing.T) {
 func reload(t *testing.T, path string) (*knowledge, *journal) {
 	t.Helper()
 	a := &Agent{cfg: Config{Log: slog.New(slog.DiscardHandler)}, known: newKnowledge()}
-	j, err := openJournal(path, a.replay)
+	j, err := openJournal(path, a.known.replayer(a.cfg.Log))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -273,14 +273,25 @@ func (d *Driver) OpenPort(port uint16) error {
 	})
 }
 
+// HasMesh reports whether the kernel has a cluster's networks. After a reboot it has none until the first Set.
+func (d *Driver) HasMesh() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.hasMesh()
+}
+
+func (d *Driver) hasMesh() bool {
+	if d.have {
+		return true
+	}
+	_, err := d.host.Conn.Link(ident.MeshDevice) // That of an earlier daemon carries traffic before the first Set.
+	return err == nil
+}
+
 // passFirewalls lets the traffic of the mesh and the bridges through foreign firewalls.
 func (d *Driver) passFirewalls(full bool) error {
-	devices, meshed := d.bridges.Devices(), d.have
-	if !meshed { // that of an earlier daemon carries traffic before the first Set
-		_, err := d.host.Conn.Link(ident.MeshDevice)
-		meshed = err == nil
-	}
-	if meshed {
+	devices := d.bridges.Devices()
+	if d.hasMesh() {
 		devices = append(devices, ident.MeshDevice, ident.GatewayPrefix+"*")
 	}
 	var local []string // table skein_crypt says what they may bring

@@ -77,6 +77,10 @@ type clusterNetworks struct {
 
 func (n clusterNetworks) Tables() agent.Network { return n.tasks.Following(n.proxy) }
 
+func (n clusterNetworks) Surviving() (agent.Network, bool) {
+	return n.engine.Networks, n.Driver.HasMesh()
+}
+
 func (n clusterNetworks) Detach(ctx context.Context) error {
 	return n.engine.Networks.LeaveNetworks(ctx)
 }

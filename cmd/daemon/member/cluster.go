@@ -75,9 +75,11 @@ func (c *Cluster) MayHoldClusterData() bool { return c.Member() || c.hasHadSessi
 
 // hasHadSession looks for the directory that a node's first session makes. Leaving the cluster removes it.
 func (c *Cluster) hasHadSession() bool {
-	_, err := os.Stat(filepath.Join(c.dir, "agent"))
+	_, err := os.Stat(c.agentDir())
 	return err == nil
 }
+
+func (c *Cluster) agentDir() string { return filepath.Join(c.dir, "agent") }
 
 // Address is where other nodes reach this one. It is not valid unless the node takes part in a cluster.
 func (c *Cluster) Address() netip.Addr {

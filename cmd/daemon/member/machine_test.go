@@ -38,6 +38,10 @@ type machine struct {
 	tasks *tasktest.Executor
 	news  chan struct{} // capacity 1: the Member has logged something
 
+	applied chan struct{} // capacity 1: an agent has applied tables
+	// surviving is what Network.Surviving returns; nil: the machine has rebooted.
+	surviving agent.Network
+
 	mu     sync.Mutex
 	onStep func(step string) error
 }
@@ -51,7 +55,7 @@ func newMachine(t *testing.T) *machine {
 	must(0, l.Close())
 	m := &machine{
 		t: t, name: fmt.Sprint("n", n), state: filepath.Join(t.TempDir(), "state"), addr: l.Addr().String(),
-		tasks: tasktest.NewExecutor(), news: make(chan struct{}, 1),
+		tasks: tasktest.NewExecutor(), news: make(chan struct{}, 1), applied: make(chan struct{}, 1),
 	}
 	must(0, os.Mkdir(m.state, 0o700))
 	m.boot()
@@ -280,6 +284,19 @@ func (f fakeNode) Leave(context.Context)        { _ = f.m.step(stepRoutes) }
 func (f fakeNode) Detach(context.Context) error { return f.m.step(stepDetach) }
 func (f fakeNode) Remove(context.Context) error { return f.m.step(stepRemove) }
 
+func (f fakeNode) Tables() agent.Network {
+	network := tasktest.NewNetwork()
+	network.OnChange(func(agent.Tables) {
+		select {
+		case f.m.applied <- struct{}{}:
+		default:
+		}
+	})
+	return network
+}
+
+func (f fakeNode) Surviving() (agent.Network, bool) { return f.m.surviving, f.m.surviving != nil }
+
 func (fakeNode) NewlySilent(context.Context, []uint32, time.Duration) bool { return false }
 func (fakeNode) FactsChanged() <-chan struct{}                             { return nil }
 
@@ -287,7 +304,6 @@ func (fakeNode) Started(string) bool                                   { return 
 func (fakeNode) HasVolume(context.Context, string) (bool, error)       { return false, nil }
 func (fakeNode) Left(context.Context) error                            { return nil }
 func (fakeNode) EndAfter(context.Context, string, time.Duration) error { return nil }
-func (fakeNode) Tables() agent.Network                                 { return tasktest.NewNetwork() }
 func (fakeNode) Silent(context.Context, []uint32) ([]uint32, error)    { return nil, nil }
 func (fakeNode) Addrs() []string                                       { return nil }
 func (fakeNode) Facts(context.Context) (*api.NodeFacts, error)         { return &api.NodeFacts{}, nil }

@@ -64,6 +64,10 @@ type Member struct {
 	op   sync.Mutex       // serialises init, join, leave, unlock, changes of the role
 	keys *keyring.Keyring // under op: of a manager's data; nil on others
 
+	// stopKeepingNetworks ends what keepNetworks has started, and leaves the networks running. It is called under op, before anything
+	// else changes them, and may be repeated.
+	stopKeepingNetworks func()
+
 	life context.Context    // done when the daemon ends
 	end  context.CancelFunc // is called under op
 	wg   sync.WaitGroup     // of those that follow a node's role, or try to take it up
@@ -72,7 +76,7 @@ type Member struct {
 // New returns the one Member that changes c. It reads and starts nothing: see Resume.
 func New(cfg Config, c *Cluster, node Node) *Member {
 	life, end := context.WithCancel(context.Background())
-	return &Member{Cluster: c, cfg: cfg, node: node, log: cfg.Logger, life: life, end: end}
+	return &Member{Cluster: c, cfg: cfg, node: node, log: cfg.Logger, life: life, end: end, stopKeepingNetworks: func() {}}
 }
 
 func (m *Member) settingsFile() string { return filepath.Join(m.dir, "node.json") }
@@ -89,7 +93,16 @@ func (m *Member) Resume() {
 		}
 		return
 	}
+
 	m.watchAddress()
+	m.rejoin()
+	if m.current() == nil {
+		m.keepNetworks()
+	}
+}
+
+// rejoin starts the node's part from its disk, or says why it cannot yet.
+func (m *Member) rejoin() {
 	if pause, reason := readManagerEnd(m.dir).hold(time.Now()); pause > 0 {
 		m.log.Error("cannot take part in the cluster", "err", reason)
 		m.keepTrying(reason, pause)
@@ -202,6 +215,7 @@ func (m *Member) start(id *identity.Identity, s settings, found *founding) error
 	if err := m.useKeys(id); err != nil {
 		return err
 	}
+	m.stopKeepingNetworks()
 	n, err := m.startNode(id, s, found)
 	if err != nil {
 		return err
@@ -217,6 +231,7 @@ func (m *Member) Close() {
 	m.op.Lock()
 	defer m.op.Unlock()
 	m.end()
+	m.stopKeepingNetworks()
 	n := m.current()
 	m.set(nil, nil, "")
 	if n == nil {
@@ -407,6 +422,7 @@ func (m *Member) clean(ctx context.Context, n *clusterNode, note string) error {
 	if n != nil {
 		n.stop()
 	}
+	m.stopKeepingNetworks()
 	m.set(nil, errors.New("this node is leaving its cluster"), "")
 	m.node.Proxy.Leave(ctx)
 	err := errors.Join(m.removeTasks(ctx), m.node.Network.Detach(ctx), m.node.Services.Left(ctx))

@@ -46,6 +46,8 @@ type Network interface {
 	underlay.Tunnel
 	// Tables returns what applies the cluster's tables. It is called for each agent.
 	Tables() agent.Network
+	// Surviving is Tables without the proxy, for the networks that the last daemon has left in the kernel. It is false after a reboot.
+	Surviving() (agent.Network, bool)
 	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
 	Silent(ctx context.Context, nodes []uint32) ([]uint32, error)
 	// NewlySilent is for agent.Config.

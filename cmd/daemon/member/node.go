@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -130,12 +129,9 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 	if n.manager != nil {
 		n.manager.Register(n.server)
 	}
-	dir, log := filepath.Join(m.dir, "agent"), n.log.With("component", "agent")
+	dir, log := m.agentDir(), n.log.With("component", "agent")
 	n.underlay = underlay.New(underlay.Config{Network: m.node.Network.Tables(), Tunnel: m.node.Network, Callers: n.mux.Relay(), DialRelay: n.dialRelay, Log: log})
-	n.guard = offline.New(offline.Config{
-		Network: n.underlay, Silent: m.node.Network.Silent, Led: n.led, File: filepath.Join(dir, "unreachable.json"), Logger: log,
-		EndedFile: filepath.Join(dir, "ended.json"),
-	})
+	n.guard = m.newGuard(n.underlay, n.led, log)
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.id.NodeID(), Hostname: m.cfg.Hostname, UnderlayAddr: n.settings.Underlay, RPCAddr: n.settings.RPCAddr, Role: n.role,
 		StateDir: dir, Seeds: n.seeds(), Executor: m.node.Tasks, Network: n.guard, Log: log,
