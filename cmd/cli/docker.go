@@ -46,7 +46,7 @@ func adaptDocker(root *cobra.Command, docker *command.DockerCli) {
 		addNodeWarnings(c, docker)
 	}
 	warnOfPlainText(child(child(root, "swarm"), "init"), docker)
-	warnOfMissingVote(child(child(root, "swarm"), "join"), docker)
+	warnAfterJoin(child(child(root, "swarm"), "join"), docker)
 	nameAwaitedNodes(child(child(root, "swarm"), "ca"), docker)
 	resolveImageOnUpdate(child(child(root, "service"), "update"), docker)
 	if c := child(root, "version"); c != nil {

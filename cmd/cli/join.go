@@ -8,21 +8,43 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
+	"skein/manager/api/relayed"
 )
 
-// warnOfMissingVote has "swarm join" say what keeps a new manager out of the Raft group. Docker's response to a join has no warnings.
-func warnOfMissingVote(swarmJoin *cobra.Command, docker command.Cli) {
+// warnAfterJoin has "swarm join" say what is wrong with the new node. Docker's response to a join has no warnings.
+func warnAfterJoin(swarmJoin *cobra.Command, docker command.Cli) {
 	run := swarmJoin.RunE
 	swarmJoin.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := run(cmd, args); err != nil {
 			return err
 		}
 
-		if node, ok := ownManagerNode(cmd, docker); ok && node.ManagerStatus == nil && node.Status.Message != "" {
-			fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: %s: %s\n", printable.Line(node.Description.Hostname), printable.Line(node.Status.Message))
-		}
+		warnOfMissingVote(cmd, docker)
+		warnOfClosedPort(cmd, docker)
 		return nil
+	}
+}
+
+// warnOfMissingVote says what keeps a new manager out of the Raft group.
+func warnOfMissingVote(cmd *cobra.Command, docker command.Cli) {
+	if node, ok := ownManagerNode(cmd, docker); ok && node.ManagerStatus == nil && node.Status.Message != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: %s: %s\n", printable.Line(node.Description.Hostname), printable.Line(node.Status.Message))
+	}
+}
+
+// warnOfClosedPort says nothing if the daemon cannot tell, as one of 0.16.0: the join has succeeded all the same.
+func warnOfClosedPort(cmd *cobra.Command, docker command.Cli) {
+	d := daemon.Client{Docker: func(*cobra.Command) (command.Cli, error) { return docker, nil }}
+	var paths []endpoint.NetPath
+	if err := d.Get(cmd, endpoint.GetRelayedPaths.Path, &paths); err != nil {
+		return
+	}
+
+	if warning := relayed.ClosedPortWarning(paths); warning != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", warning)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"skein/test/lib/lab"
 )
 
-// A closed UDP port breaks nothing, since a manager relays the traffic. So doctor and an alert have to tell of it.
+// A closed UDP port breaks nothing, since a manager relays the traffic. So doctor, an alert and a join have to tell of it.
 func TestClosedPortIsReported(t *testing.T) {
 	t.Parallel()
 	const manager, open, closed = 0, 1, 2
@@ -41,5 +41,17 @@ func TestClosedPortIsReported(t *testing.T) {
 	r.run(manager, "skein alert silence add --kind relayed --for 720h")
 	if out := r.run(manager, "skein alert ls"); strings.Contains(out, "relayed") {
 		t.Errorf("after the silence:\n%s", out)
+	}
+
+	token := r.run(manager, "skein swarm join-token -q worker")
+	joinAgain := func(node int) string {
+		r.run(node, "skein swarm leave")
+		return r.run(node, "skein swarm join --advertise-addr %s --token %s %s:2377", r.Nodes[node].Address, token, r.Nodes[manager].Address)
+	}
+	if out := joinAgain(open); strings.Contains(out, "WARNING") {
+		t.Errorf("a join with an open port:\n%s", out)
+	}
+	if out := joinAgain(closed); !strings.Contains(out, "UDP 51840 between "+r.name(manager)+" and "+r.name(closed)) {
+		t.Errorf("a join with a closed port:\n%s", out)
 	}
 }

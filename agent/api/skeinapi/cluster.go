@@ -31,6 +31,8 @@ type Member interface {
 	SwarmNetCheck(ctx context.Context, r *api.NetCheckRequest) ([]*api.NetCheckNode, error)
 	// SwarmNetStatus tells which node applied which version of which endpoint table. Every node of a cluster answers it.
 	SwarmNetStatus(ctx context.Context) (*api.NetStatusReply, error)
+	// SwarmRelayedPaths lists this node's relayed paths to the managers, if it reaches none of them directly. It asks no other node.
+	SwarmRelayedPaths(ctx context.Context) ([]endpoint.NetPath, error)
 }
 
 func (s *server) clusterRoutes() []Route {
@@ -44,6 +46,7 @@ func (s *server) clusterRoutes() []Route {
 		endpoint.Bind(endpoint.RemoveJoinToken, s.removeJoinToken),
 		endpoint.Bind(endpoint.GetNetStatus, s.netStatus),
 		endpoint.Bind(endpoint.GetNetPaths, s.netPaths),
+		endpoint.Bind(endpoint.GetRelayedPaths, s.relayedPaths),
 		endpoint.Bind(endpoint.CheckNet, s.checkNet),
 		endpoint.Bind(endpoint.RepairNet, s.checkNet),
 	}
@@ -186,4 +189,9 @@ func (s *server) netPaths(ctx context.Context, r Request) ([]endpoint.NetPath, e
 		}
 	}
 	return out, err
+}
+
+func (s *server) relayedPaths(ctx context.Context, _ Request) ([]endpoint.NetPath, error) {
+	paths, err := s.Member.SwarmRelayedPaths(ctx)
+	return append([]endpoint.NetPath{}, paths...), err
 }

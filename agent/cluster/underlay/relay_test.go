@@ -24,6 +24,7 @@ type machine struct {
 
 func (m *machine) SetTables(context.Context, agent.Tables) map[string]error { return nil }
 func (m *machine) Inside(netip.Prefix, uint32) (netip.Addr, bool)           { return netip.Addr{}, false }
+func (m *machine) RelayTo(uint32) (uint32, bool)                            { return 0, false }
 func (m *machine) UseRelay(send func(via, to uint32, packet []byte))        { m.send = send }
 func (m *machine) Relayed(via, from uint32, packet []byte) {
 	m.got = fmt.Sprintf("%s from %d by %d", packet, from, via)

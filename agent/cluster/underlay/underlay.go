@@ -25,6 +25,8 @@ const insideWait = 4 * time.Second
 type Tunnel interface {
 	// Inside returns a node's address on the mesh, if the tunnel to it works.
 	Inside(meshPool netip.Prefix, node uint32) (netip.Addr, bool)
+	// RelayTo returns the relay of the path to a node, or 0 for a direct one, and whether that path works.
+	RelayTo(node uint32) (relay uint32, works bool)
 	// UseRelay says how packets get to relays, and Relayed takes one that came from there.
 	UseRelay(send func(via, to uint32, packet []byte))
 	Relayed(via, from uint32, packet []byte)

@@ -125,6 +125,12 @@ func (n Network) Inside(meshPool netip.Prefix, node uint32) (netip.Addr, bool) {
 	return ident.NodeAddr(meshPool, node), n.Driver.Tunnel().Path(node).Works
 }
 
+// RelayTo implements underlay.Tunnel.
+func (n Network) RelayTo(node uint32) (relay uint32, works bool) {
+	status := n.Driver.Tunnel().Path(node)
+	return status.Path.Relay, status.Works
+}
+
 // UseRelay implements underlay.Tunnel.
 func (n Network) UseRelay(send func(via, to uint32, packet []byte)) { n.Driver.Tunnel().UseRelay(send) }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/api"
+	"skein/manager/api/relayed"
 	"skein/manager/api/site"
 )
 
@@ -82,7 +82,7 @@ func nodeIDs(hosts []*host) (ids []string) {
 	return ids
 }
 
-// warnOfRelays names machines whose UDP does not get to the manager. They work, only slower.
+// warnOfRelays names machines whose UDP does not get to the manager.
 func (a *addition) warnOfRelays(ctx context.Context) error {
 	if !a.encrypted {
 		return nil
@@ -91,11 +91,8 @@ func (a *addition) warnOfRelays(ctx context.Context) error {
 	if err != nil {
 		a.warn("it is not known whether traffic is relayed: %v", err)
 	}
-	for _, path := range paths {
-		if path.Relay != "" {
-			a.warn("traffic is blocked on UDP %d between %s and %s, so a manager relays their traffic, which is slower: "+
-				"allow that port in the provider's firewall (a security group)", api.CryptPort, path.From, path.To)
-		}
+	if warning := relayed.ClosedPortWarning(paths); warning != "" {
+		a.warn("%s", warning)
 	}
 	return nil
 }

@@ -325,5 +325,6 @@ func (fakeNode) Follow(context.Context, string, func(context.Context) (*grpc.Cli
 }
 
 func (fakeNode) Inside(netip.Prefix, uint32) (netip.Addr, bool) { return netip.Addr{}, false }
+func (fakeNode) RelayTo(uint32) (uint32, bool)                  { return 0, false }
 func (fakeNode) UseRelay(func(via, to uint32, packet []byte))   {}
 func (fakeNode) Relayed(_, _ uint32, _ []byte)                  {}

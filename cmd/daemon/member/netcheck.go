@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 )
 
 // clusterAnswer bounds the wait of a node that is no manager for one.
@@ -56,6 +57,22 @@ func (c *Cluster) SwarmNetStatus(ctx context.Context) (*api.NetStatusReply, erro
 		return err
 	})
 	return reply, err
+}
+
+// SwarmRelayedPaths tells what this node's own tunnel knows of its paths to the managers.
+func (m *Member) SwarmRelayedPaths(ctx context.Context) ([]endpoint.NetPath, error) {
+	n := m.current()
+	if n == nil {
+		_, err := m.managerNode()
+		return nil, err
+	}
+
+	relayed, err := n.underlay.RelayedManagers(ctx)
+	var paths []endpoint.NetPath
+	for _, path := range relayed {
+		paths = append(paths, endpoint.NetPath{From: m.cfg.Hostname, To: path.Manager, Relay: path.Relay, Encrypted: true})
+	}
+	return paths, err
 }
 
 // askManagers calls the cluster's control service, of a node that is no manager over a connection of its own.

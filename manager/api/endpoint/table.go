@@ -331,6 +331,8 @@ var (
 		Doc: "Tells which node has applied which version of each endpoint table."})
 	GetNetPaths = add[None, []NetPath]("GET /skein/net/paths", Row{By: Node,
 		Query: "node", Doc: "Has nodes, by default all, measure their paths to the others."})
+	GetRelayedPaths = add[None, []NetPath]("GET /skein/net/relayed", Row{By: Node,
+		Doc: "Lists this node's relayed paths to the managers, if it reaches none of them directly. Waits for the paths of a node that has just joined."})
 	CheckNet = add[None, []NetCheckNode]("GET /skein/net/check", Row{By: Node,
 		Query: "node", Doc: "Has nodes, by default all, compare their kernel's networks with the record."})
 	RepairNet = add[None, []NetCheckNode]("POST /skein/net/check", Row{By: Node,

@@ -4,6 +4,7 @@ package relayed
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
 	"skein/manager/api/site"
 )
 
@@ -120,4 +122,20 @@ func Names(pairs []Pair) string {
 // Describe says what is wrong with the pairs.
 func Describe(pairs []Pair) string {
 	return "a manager relays the traffic between " + Names(pairs) + ", which is slow and stops when that manager does"
+}
+
+// ClosedPortWarning is for whoever adds a node. It is empty if none of the paths is relayed. One end of each must be a manager: two
+// workers behind NAT need a relay whatever their firewalls allow.
+func ClosedPortWarning(paths []endpoint.NetPath) string {
+	var pairs []Pair
+	for _, path := range paths {
+		if path.Relay != "" {
+			pairs = append(pairs, pairOf(path))
+		}
+	}
+	if len(pairs) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("traffic is blocked on UDP %d between %s, so a manager relays it, which is slow and stops when that manager does: "+
+		"allow that port in the machines' firewalls, and in the provider's (a security group)", api.CryptPort, printable.Line(Names(pairs)))
 }

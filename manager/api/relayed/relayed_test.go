@@ -46,3 +46,23 @@ func TestUnexpected(t *testing.T) {
 		})
 	}
 }
+
+func TestClosedPortWarning(t *testing.T) {
+	for _, test := range []struct {
+		name  string
+		paths []endpoint.NetPath
+		want  string
+	}{
+		{name: "no paths"},
+		{name: "direct", paths: []endpoint.NetPath{{From: "a", To: "b"}}},
+		{name: "one is relayed", paths: []endpoint.NetPath{{From: "a", To: "b"}, {From: "c", To: "a", Relay: "a"}},
+			want: "traffic is blocked on UDP 51840 between a and c, so a manager relays it, which is slow and stops when that manager does: " +
+				"allow that port in the machines' firewalls, and in the provider's (a security group)"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			if got := ClosedPortWarning(test.paths); got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}

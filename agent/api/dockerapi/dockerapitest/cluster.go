@@ -18,6 +18,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
+	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 )
 
@@ -448,6 +449,9 @@ func (c *Cluster) SwarmNetStatus(context.Context) (*api.NetStatusReply, error) {
 	return &api.NetStatusReply{Rows: []*api.NetStatusRow{{NodeId: NodeID, Table: api.MeshTable, Network: api.MeshTable, Desired: 7, Applied: 6, Live: true, BehindNanos: 2e9}},
 		Nodes: []*api.NetStatusNode{{NodeId: NodeID, Hostname: "one", Live: true, SilentNanos: 1e9}}}, nil
 }
+
+// SwarmRelayedPaths finds no relay.
+func (c *Cluster) SwarmRelayedPaths(context.Context) ([]endpoint.NetPath, error) { return nil, nil }
 
 // SwarmNetCheck finds one route missing, and mends it.
 func (c *Cluster) SwarmNetCheck(_ context.Context, r *api.NetCheckRequest) ([]*api.NetCheckNode, error) {
