@@ -68,7 +68,7 @@ func missingForEncryption(mesh []endpoint.NetStatusRow, nodes []swarm.Node) (lin
 		case !n.Live:
 			lines = append(lines, n.Hostname+" is down")
 		case lacksKernelModule[n.NodeID]:
-			lines = append(lines, n.Hostname+" does not report the kernel module wireguard: without it, its daemon encrypts, which is slower")
+			lines = append(lines, n.Hostname+" does not report the kernel module wireguard: without it, "+site.WithoutKernelWireGuard)
 		}
 	}
 	return checkup.Few(lines)

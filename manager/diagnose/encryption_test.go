@@ -26,7 +26,7 @@ func TestPlainTextIsAProblemUnlessChosen(t *testing.T) {
 		isProblem bool
 		want      string // in the only finding
 	}{
-		{name: "no kernel module", row: endpoint.NetStatusRow{Addr: private, Live: true}, isProblem: true, want: "kernel module wireguard"},
+		{name: "no kernel module", row: endpoint.NetStatusRow{Addr: private, Live: true}, isProblem: true, want: "kernel module wireguard: without it, the daemon encrypts"},
 		{name: "no WireGuard at all", row: endpoint.NetStatusRow{Addr: public, CannotEncrypt: "no TUN"}, isProblem: true, want: "no TUN"},
 		{name: "a node is down", row: endpoint.NetStatusRow{Addr: private}, isProblem: true, want: "is down"},
 		{name: "an upgrade was killed on its way back", row: endpoint.NetStatusRow{Addr: private}, labels: switchedBack, isProblem: true, want: "UDP 51840"},

@@ -67,7 +67,8 @@ func (a *addition) chooseEncryption() error {
 		}
 		if a.encrypted && !h.facts.is("encrypts") {
 			refusals = append(refusals, fmt.Errorf("machine %s cannot encrypt: it has neither the kernel module wireguard nor /dev/net/tun. "+
-				"Load one of them, or ask the provider to enable TUN. To send traffic between the nodes unprotected, %s", h, alternative))
+				"Load the module, or ask the provider to enable TUN. With TUN, %s. To send traffic between the nodes unprotected, %s",
+				h, site.WithoutKernelWireGuard, alternative))
 		}
 	}
 	return errors.Join(refusals...)

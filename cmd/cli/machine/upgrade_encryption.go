@@ -56,8 +56,9 @@ func (p *planner) isPlainWithoutChoice() bool {
 	return len(p.network) > 0 && !p.encrypts() && site.ChosenEncryption(p.swarm.Spec.Labels) == ""
 }
 
-// obstaclesToEncryption has a line for each node that is not ready for encryption. What the nodes in toUpgrade have is not known yet.
+// obstaclesToEncryption says which nodes are not ready for encryption. What the nodes in toUpgrade have is not known yet.
 func (p *planner) obstaclesToEncryption(version string, toUpgrade []string) (obstacles []string) {
+	var lackModule []string
 	for _, n := range p.nodes {
 		switch {
 		case slices.Contains(toUpgrade, n.ID):
@@ -66,8 +67,13 @@ func (p *planner) obstaclesToEncryption(version string, toUpgrade []string) (obs
 		case n.Description.Engine.EngineVersion != version:
 			obstacles = append(obstacles, fmt.Sprintf("node %s does not run version %s", nameOf(n), version))
 		case !site.HasKernelWireGuard(n):
-			obstacles = append(obstacles, fmt.Sprintf("node %s does not use the kernel module wireguard", nameOf(n)))
+			lackModule = append(lackModule, nameOf(n))
 		}
+	}
+
+	if len(lackModule) > 0 {
+		names := strings.Join(checkup.Few(lackModule), ", ")
+		obstacles = append(obstacles, fmt.Sprintf("the kernel module wireguard is not in use on %s (without it, %s)", names, site.WithoutKernelWireGuard))
 	}
 	return obstacles
 }

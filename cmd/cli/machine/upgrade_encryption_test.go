@@ -34,7 +34,7 @@ func TestWhichClusterAnUpgradeEncrypts(t *testing.T) {
 		{name: "back to the former release", state: "off", goesBack: true},
 		{name: "a node is down", state: "off", node: func(n *swarm.Node) { n.Status.State = swarm.NodeStateDown }, want: "is down"},
 		{name: "a node is skipped", state: "off", node: func(n *swarm.Node) { n.Description.Engine.EngineVersion = "1" }, want: "does not run version 2"},
-		{name: "no kernel module", state: "off", node: func(n *swarm.Node) { n.Description.Engine.Plugins = nil }, want: "kernel module"},
+		{name: "no kernel module", state: "off", node: func(n *swarm.Node) { n.Description.Engine.Plugins = nil }, want: "while the daemon is stopped"},
 		{name: "a node has yet to say", state: "off", node: func(n *swarm.Node) { n.Description.Engine = swarm.EngineDescription{} }, toUpgrade: []string{"a"}, want: encrypts},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -21,6 +21,9 @@ func ChosenEncryption(labels map[string]string) string {
 // KernelWireGuard is listed among the plugins of a node that encrypts in its kernel.
 var KernelWireGuard = swarm.PluginDescription{Type: "WireGuard", Name: "kernel"}
 
+// WithoutKernelWireGuard says what it costs to encrypt on a node that lacks the kernel module.
+const WithoutKernelWireGuard = "the daemon encrypts, which is slower and cuts its containers off from other nodes while the daemon is stopped"
+
 // HasKernelWireGuard reports whether a node would encrypt in its kernel.
 func HasKernelWireGuard(n swarm.Node) bool {
 	return slices.Contains(n.Description.Engine.Plugins, KernelWireGuard)
