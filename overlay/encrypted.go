@@ -103,7 +103,7 @@ func (c *encryption) apply(full bool) error {
 	device, err := c.applyTunnel(ctx, full)
 	ways := c.underlay.ways
 	if audit == nil { // a comparison would take the step for a difference
-		slots, e := c.tunnel.Advance(ctx, time.Now())
+		slots, e := c.tunnel.Advance(time.Now())
 		ways.update(slots)
 		err = errors.Join(err, e)
 	}

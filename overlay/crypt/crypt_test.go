@@ -104,8 +104,8 @@ func TestRotateAlone(t *testing.T) {
 			cfg.Published = k.Keys()
 		}
 		_, set := k.Set(ctx, cfg, false)
-		_, settled := k.settle(ctx, now.Add(s.after))
-		slots, err := k.Advance(ctx, now.Add(s.after))
+		_, settled := k.settle(now.Add(s.after))
+		slots, err := k.Advance(now.Add(s.after))
 		if err = errors.Join(set, settled, err); err != nil || len(k.Keys()) != s.keys || slots[1] != s.slot {
 			t.Errorf("after %v: %d keys, slot %d, %v; want %d and %d", s.after, len(k.Keys()), slots[1], err, s.keys, s.slot)
 		}

@@ -67,6 +67,9 @@ func (t *Tunnel) openDevice(ctx context.Context, kernel bool, have link.Link) (d
 		err = conn.Do([]link.Message{link.SetQueue(d.index, tunQueue)})
 	}
 	if err == nil {
+		err = t.releaseStored(ctx)
+	}
+	if err == nil {
 		d.paths, err = reach.Open(reach.Options{Do: conn.NS.Do, At: at, Relay: t.relay, Changed: t.poke})
 	}
 	if err != nil {
@@ -102,9 +105,8 @@ func (t *Tunnel) openUserspace(ctx context.Context, at netip.AddrPort) (wg.Devic
 		return nil, err
 	}
 	socket, err := t.kept(ctx, udpName, func(fd int) bool { return wg.SocketAt(fd, at) }, func() (int, error) { return wg.OpenSocket(at) })
-	if err = cmp.Or(err, t.releaseStored(ctx)); err != nil {
+	if err != nil {
 		unix.Close(tun)
-		unix.Close(socket)
 		return nil, err
 	}
 	return wg.OpenUserspace(tun, socket, at.Port(), t.log)
@@ -136,7 +138,8 @@ func (t *Tunnel) kept(ctx context.Context, name string, good func(fd int) bool, 
 	return fd, nil
 }
 
-// releaseStored lets go of what an earlier daemon left and this one does not use. Older versions kept a device for each network.
+// releaseStored lets go of what an earlier daemon left and this one does not use. Older versions kept their keys there, and a device for
+// each network.
 func (t *Tunnel) releaseStored(ctx context.Context) (err error) {
 	for name := range t.stored {
 		err = errors.Join(err, t.release(ctx, name))

@@ -1,12 +1,10 @@
 package crypt
 
 import (
-	"context"
 	"crypto/ecdh"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -38,15 +36,6 @@ func machineUUID() string {
 
 // loadKeys takes up the keys of an earlier daemon. The error is fs.ErrNotExist if there are none.
 func (t *Tunnel) loadKeys() error {
-	// Version 0.15.0 has its keys in a memory file. That is newer than the key file if the node has gone back to that version meanwhile.
-	// It stays in the store until the keys change, so that going back soon after an upgrade changes no key either.
-	if fd, ok := t.stored[keysName]; ok {
-		delete(t.stored, keysName)
-		keys, err := readMemoryFile(fd)
-		t.keys = keys
-		return err
-	}
-
 	content, err := os.ReadFile(t.opts.KeyFile)
 	if err != nil {
 		return err
@@ -70,20 +59,6 @@ func (t *Tunnel) loadKeys() error {
 	t.isSaved = true
 	t.unconfirmed = file.Home.Addr.IsValid()
 	return nil
-}
-
-// maxMemoryFile bounds what is read back from the store.
-const maxMemoryFile = 4096
-
-// readMemoryFile closes fd.
-func readMemoryFile(fd int) (keys []ownKey, err error) {
-	f := os.NewFile(uintptr(fd), "keys")
-	defer f.Close()
-
-	if err := json.NewDecoder(io.NewSectionReader(f, 0, maxMemoryFile)).Decode(&keys); err != nil {
-		return nil, fmt.Errorf("read the former version's keys: %w", err)
-	}
-	return keys, parseKeys(keys)
 }
 
 // parseKeys checks stored keys, and derives their public halves.
@@ -137,11 +112,11 @@ func (t *Tunnel) ensureSaved() {
 }
 
 // moveHome notes the address at which the tunnel is about to run. Keys from the disk that belong to another address are replaced.
-func (t *Tunnel) moveHome(ctx context.Context, addr netip.Addr) error {
+func (t *Tunnel) moveHome(addr netip.Addr) error {
 	if addr != t.home.Addr {
 		if t.unconfirmed {
 			t.log.Warn("generating a new WireGuard key, since the stored one was used at another address", "former", t.home.Addr, "address", addr)
-			if err := t.firstKey(ctx); err != nil {
+			if err := t.firstKey(); err != nil {
 				return err
 			}
 		}

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // machine starts daemons with one key file.
@@ -60,7 +58,7 @@ func TestKeysAfterBoot(t *testing.T) {
 	}{
 		{name: "nothing has changed", between: func(*machine, *Tunnel) {}, same: true},
 		{name: "a successor waits", same: true, between: func(m *machine, before *Tunnel) {
-			m.must(before.addKey(m.t.Context(), time.Now()))
+			m.must(before.addKey(time.Now()))
 		}},
 		{name: "the address has changed while the daemon ran", same: true, between: func(m *machine, before *Tunnel) {
 			m.cfg.Underlay = netip.MustParseAddr("127.0.0.2")
@@ -121,7 +119,7 @@ func TestTunnelRunsWithUnwritableKeyFile(t *testing.T) {
 	m.opts.KeyFile = filepath.Join(m.opts.KeyFile, "missing", "wireguard.json")
 	tunnel := m.run()
 
-	if _, err := tunnel.settle(t.Context(), time.Now().Add(2*m.opts.RotateEvery)); err == nil || len(tunnel.Keys()) != 1 {
+	if _, err := tunnel.settle(time.Now().Add(2 * m.opts.RotateEvery)); err == nil || len(tunnel.Keys()) != 1 {
 		t.Errorf("a successor that is not saved: %d keys, %v", len(tunnel.Keys()), err)
 	}
 }
@@ -130,34 +128,8 @@ func TestKeyFromTheFutureGetsASuccessor(t *testing.T) {
 	m := newMachine(t)
 	tunnel := m.run()
 
-	_, err := tunnel.settle(t.Context(), time.Now().Add(-time.Hour))
+	_, err := tunnel.settle(time.Now().Add(-time.Hour))
 	if err != nil || len(tunnel.Keys()) != Slots {
 		t.Errorf("%d keys, %v", len(tunnel.Keys()), err)
-	}
-}
-
-func TestKeysOfTheFormerVersionAreTakenOver(t *testing.T) {
-	m := newMachine(t)
-	m.run().Close() // The node has gone back once, so its key file is outdated.
-
-	former, err := newKey(1, time.Now())
-	m.must(err)
-	fd, err := unix.MemfdCreate("keys", unix.MFD_CLOEXEC)
-	m.must(err)
-	_, err = unix.Write(fd, mustJSON(t, []ownKey{former}))
-	m.must(err)
-	store := memory{map[string]int{keysName: fd}}
-	m.opts.Store = store
-
-	upgraded := m.start()
-	m.must(upgraded.Stop(t.Context()))
-	m.opts.Store = nil
-	if rebooted := m.start(); upgraded.Keys()[0].Public != former.public || !slices.Equal(rebooted.Keys(), upgraded.Keys()) {
-		t.Errorf("keys %v after the upgrade, and %v after a reboot; want %v", upgraded.Keys(), rebooted.Keys(), former.public)
-	}
-
-	m.must(upgraded.addKey(t.Context(), time.Now()))
-	if _, kept := store.fds[keysName]; kept {
-		t.Error("the memory file has outlasted a change of the keys")
 	}
 }

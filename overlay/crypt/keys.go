@@ -1,7 +1,6 @@
 package crypt
 
 import (
-	"context"
 	"crypto/ecdh"
 	"crypto/rand"
 	"fmt"
@@ -53,12 +52,8 @@ func (t *Tunnel) publicOf(k ownKey) Key {
 }
 
 // setKeys replaces the keys of a running tunnel. It saves them before anybody uses them. The caller holds mu.
-func (t *Tunnel) setKeys(ctx context.Context, keys []ownKey) error {
+func (t *Tunnel) setKeys(keys []ownKey) error {
 	if err := t.saveKeys(keys); err != nil {
-		return err
-	}
-	// The memory file of version 0.15.0 would outrank the key file at the next start.
-	if err := t.release(ctx, keysName); err != nil {
 		return err
 	}
 
@@ -74,12 +69,9 @@ func (t *Tunnel) useKeys(keys []ownKey) {
 }
 
 // firstKey replaces all keys by a new one, which is in memory until the node is in a cluster. The caller holds mu.
-func (t *Tunnel) firstKey(ctx context.Context) error {
+func (t *Tunnel) firstKey() error {
 	k, err := newKey(0, time.Now())
 	if err != nil {
-		return err
-	}
-	if err := t.release(ctx, keysName); err != nil {
 		return err
 	}
 

@@ -23,7 +23,7 @@ const (
 // Run follows the paths, begins missing sessions anew and makes new keys, until ctx is done.
 func (t *Tunnel) Run(ctx context.Context) {
 	for {
-		next, err := t.settle(ctx, time.Now())
+		next, err := t.settle(time.Now())
 		if err != nil && ctx.Err() == nil {
 			t.log.Error("WireGuard", "err", err)
 		}
@@ -37,7 +37,7 @@ func (t *Tunnel) Run(ctx context.Context) {
 }
 
 // settle does so once, and returns when to do it again.
-func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration, err error) {
+func (t *Tunnel) settle(now time.Time) (next time.Duration, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next, d := min(aligned.Next(idleEvery), t.opts.RotateEvery/4), t.dev.Load()
@@ -54,7 +54,7 @@ func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration,
 	age := now.Sub(t.keys[0].Created)
 	isDue := age >= life || age < -clockSlack
 	if len(t.keys) == 1 && t.retired == nil && isDue {
-		err = t.addKey(ctx, now)
+		err = t.addKey(now)
 	}
 	err = errors.Join(err, t.sync(d, now))
 	if len(t.keys) > 1 {
@@ -76,12 +76,12 @@ func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration,
 	return next, err
 }
 
-func (t *Tunnel) addKey(ctx context.Context, now time.Time) error {
+func (t *Tunnel) addKey(now time.Time) error {
 	k, err := newKey(1-t.keys[0].Slot, now)
 	if err != nil {
 		return err
 	}
-	return t.setKeys(ctx, []ownKey{t.keys[0], k})
+	return t.setKeys([]ownKey{t.keys[0], k})
 }
 
 // successorKnown reports whether this node has a second key, and its peers would take it.
@@ -109,12 +109,12 @@ func (t *Tunnel) successorKnown(now time.Time) bool {
 
 // Advance replaces this node's key if its successor is due, and returns by node, this one included, the slot whose address must be used.
 // The caller's packets are lost from then until it does so, which is why Run leaves the step to it.
-func (t *Tunnel) Advance(ctx context.Context, now time.Time) (slots map[uint32]uint8, err error) {
+func (t *Tunnel) Advance(now time.Time) (slots map[uint32]uint8, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if d := t.dev.Load(); d != nil && t.successorKnown(now) {
 		old := t.publicOf(t.keys[0])
-		if saveErr := t.setKeys(ctx, t.keys[1:]); saveErr != nil { // The present key still works, so the networks have no error.
+		if saveErr := t.setKeys(t.keys[1:]); saveErr != nil { // The present key still works, so the networks have no error.
 			t.log.Warn("the node keeps its WireGuard key for now", "err", saveErr)
 		} else {
 			t.retired, t.retiredAt = []Key{old}, now

@@ -2,7 +2,6 @@ package crypt
 
 import (
 	"math/rand/v2"
-	"net/netip"
 	"time"
 
 	"skein/overlay/reach"
@@ -60,9 +59,6 @@ func (t *Tunnel) follow(d *device, p *peer, have wg.State, now time.Time) (chang
 	at, err := d.paths.Endpoint(p.Index, p.status.Path)
 	if err != nil {
 		return nil, err
-	}
-	if p.active.Port != p.Keys[0].Port { // older versions have a port for each key
-		at = netip.AddrPortFrom(p.Underlay, p.active.Port)
 	}
 	switch {
 	case p.pending() && !p.due.After(now):

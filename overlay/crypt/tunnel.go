@@ -34,7 +34,6 @@ const greetAllFor = 10 * time.Second
 // Names in the store.
 const (
 	storePrefix = "crypt/"
-	keysName    = storePrefix + "keys" // of version 0.15.0
 	udpName     = storePrefix + "udp/0"
 	tunName     = storePrefix + "device"
 )
@@ -133,7 +132,7 @@ func New(ctx context.Context, opts Options) (t *Tunnel, err error) {
 		t.log.Warn("generating a new WireGuard key", "err", err)
 	}
 
-	if err := t.firstKey(ctx); err != nil {
+	if err := t.firstKey(); err != nil {
 		t.Close()
 		return nil, fmt.Errorf("the node's WireGuard key: %w", err)
 	}
@@ -164,7 +163,7 @@ func (t *Tunnel) Set(ctx context.Context, cfg Config, full bool) (device int, er
 	if t.closed {
 		return 0, errClosed
 	}
-	if err := t.moveHome(ctx, cfg.Underlay); err != nil {
+	if err := t.moveHome(cfg.Underlay); err != nil {
 		return 0, err
 	}
 	if full || !t.applied || !reflect.DeepEqual(cfg, t.cfg) {
@@ -254,7 +253,7 @@ func (t *Tunnel) Forget(ctx context.Context) error {
 	if t.closed {
 		return errClosed
 	}
-	return errors.Join(t.stop(ctx), t.removeKeyFile(), t.firstKey(ctx))
+	return errors.Join(t.stop(ctx), t.removeKeyFile(), t.firstKey())
 }
 
 // Close ends this process's part. The kernel's WireGuard goes on; for wireguard-go packets wait in the device until the next daemon reads them.

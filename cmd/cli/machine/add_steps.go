@@ -43,7 +43,7 @@ func (a *addition) openFirewallsTo(ctx context.Context, addresses []netip.Addr) 
 
 func (a *addition) found(ctx context.Context) error {
 	h := a.founder
-	// The daemon may be of 0.15.0, which does not encrypt on private addresses by itself.
+	// Without the label, a daemon that cannot encrypt would found a plain cluster.
 	labels := map[string]string{site.LabelEncryption: encryptionOn}
 	if a.plainText {
 		labels[site.LabelEncryption] = encryptionOff

@@ -102,7 +102,7 @@ func (c upgradingCluster) Read(ctx context.Context) (s upgrade.Snapshot, err err
 	if s.Levels, err = c.outside.levels(ctx, c.via); err != nil {
 		return s, err
 	}
-	// A cluster on its way to 0.15.0 may be too old to list sets, but then it has none.
+	// This command also leads an old cluster through earlier releases. One that is too old to list sets has none.
 	if slices.ContainsFunc(s.Services, func(service swarm.Service) bool { return service.Spec.Labels[memberset.Label] != "" }) {
 		s.Sets, err = c.outside.memberSets(ctx, c.via)
 	}

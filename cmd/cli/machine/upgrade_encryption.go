@@ -28,7 +28,7 @@ const plainTextFixes = `To encrypt it anyway, run "skein cluster set encryption=
 // planEncryption adds the last step of an upgrade, which encrypts a plain cluster whose owner never chose.
 func (v *upgradeVerb) planEncryption(p *planner, pl *plan, toUpgrade []string) {
 	// The way back to an earlier release changes nothing else.
-	if v.Release.FeatureLevel < api.LevelSafeDefaults || !p.isPlainWithoutChoice() {
+	if v.Release.FeatureLevel < api.FeatureLevel || !p.isPlainWithoutChoice() {
 		return
 	}
 

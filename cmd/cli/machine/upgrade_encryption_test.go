@@ -51,7 +51,7 @@ func TestWhichClusterAnUpgradeEncrypts(t *testing.T) {
 
 			release := &upgrade.Release{}
 			release.Version = "2"
-			release.FeatureLevel = api.LevelSafeDefaults
+			release.FeatureLevel = api.FeatureLevel
 			if tt.goesBack {
 				release.FeatureLevel--
 			}

@@ -3,9 +3,6 @@ package member
 import (
 	"context"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"skein/manager/api"
 	"skein/manager/auth/authz"
 	"skein/runtime/errkind"
@@ -19,9 +16,6 @@ func (n *clusterNode) tellTasksEnded(ctx context.Context, to *api.NodeEndpoint, 
 	}
 	defer conn.Close()
 	_, err = api.NewAgentClient(conn).TasksEnded(ctx, &api.EndedTasks{TaskIds: tasks})
-	if status.Code(err) == codes.Unimplemented {
-		return nil // an older node, which another call would not help
-	}
 	return err
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/imageowner"
 )
@@ -27,9 +25,5 @@ func (c *Cluster) ClaimBuild(ctx context.Context, build imageowner.Build) error 
 	}
 
 	_, err = api.NewFeaturesClient(n.manager.Local()).Write(ctx, &api.FeatureRequest{Route: imageowner.RouteClaim, Ref: node, Body: body})
-	err = api.FromGRPC(err)
-	if errdefs.IsNotFound(err) {
-		return nil // The leader is of 0.15.0, and keeps no owners.
-	}
-	return err
+	return api.FromGRPC(err)
 }

@@ -85,8 +85,7 @@ func (w *Watcher) step(ctx context.Context, now time.Time) error {
 		return err
 	}
 
-	// A leader of the former version would never resolve the alert, since it does not know its kind.
-	if !isEncrypted || nodes < 2 || w.env.Store.Level() < api.LevelSafeDefaults {
+	if !isEncrypted || nodes < 2 {
 		w.measuredNodes = 0
 		w.note(nil)
 		return nil
