@@ -1,5 +1,7 @@
 // Package headroom measures how much memory and disk the nodes have left. Placement prefers nodes by that, and scaling warns by it.
-// Measurements are estimates: they stay in the leader's memory, and never refuse or stop anything.
+//
+// Measurements are estimates, so they stay in the leader's memory and refuse nothing. They decide one thing: where Skein has chosen
+// start-first for a service without a route, a slot stops first unless its node has room for both tasks. A wrong estimate costs time there.
 package headroom
 
 import (
@@ -18,8 +20,8 @@ const (
 	MaxWait = time.Second
 	// maxNodes is the largest cluster that is measured for a request. A larger one has only the leader's regular rounds.
 	maxNodes = 100
-	// freshFor lets the requests of one command share a measurement.
-	freshFor = 2 * time.Second
+	// FreshFor lets the requests of one command, and the slots of one batch, share a measurement.
+	FreshFor = 2 * time.Second
 )
 
 // Reading is what one node has measured. TotalMemory is 0 if it could not measure its memory.
@@ -40,10 +42,16 @@ type Meter struct {
 	mu       sync.Mutex
 	room     placement.Room // replaced, never changed
 	measured time.Time
+
+	latest map[string]Measurement // by node id
+	sizes  map[string]taskSize    // by service id
+	wanted map[string]bool        // the nodes that measureWanted has yet to finish
 }
 
 // New returns a Meter without measurements.
-func New(s *store.Store, survey Survey) *Meter { return &Meter{store: s, survey: survey} }
+func New(s *store.Store, survey Survey) *Meter {
+	return &Meter{store: s, survey: survey, latest: map[string]Measurement{}, sizes: map[string]taskSize{}, wanted: map[string]bool{}}
+}
 
 // Room returns the latest measurements, which must not be modified.
 func (m *Meter) Room() placement.Room {
@@ -77,7 +85,7 @@ func (m *Meter) Refresh(ctx context.Context) {
 		return
 	}
 	m.mu.Lock()
-	isFresh := time.Since(m.measured) < freshFor
+	isFresh := time.Since(m.measured) < FreshFor
 	m.mu.Unlock()
 
 	if hasChoice := m.store.CountNodes() > 1; hasChoice && !isFresh {

@@ -29,6 +29,8 @@ type Growth struct {
 	Added map[string]int
 	// Overlaps is how many new tasks are certain to run at once beside those that they replace. It has no zeros.
 	Overlaps map[string]int
+	// OptionalOn has the nodes on which new tasks run beside old ones only if there is room. Those need no warning.
+	OptionalOn []string
 }
 
 func (g Growth) needsMemory() bool {
