@@ -79,7 +79,7 @@ func (m *Manager) startParts(ctx context.Context, node *consensus.Node) (stop fu
 	}
 	moved := m.moved(node) // before the group hears of it
 	part("dispatcher", func() error { return d.Run(ctx) })
-	for _, c := range orchestrator.Controllers(m.headroom.Room) {
+	for _, c := range orchestrator.Controllers(m.headroom) {
 		part(c.Name(), func() error { return loop.Run(ctx, m.store, c) })
 	}
 	part("keys", func() error { return loop.Run(ctx, m.store, ca.NewKeeper()) })

@@ -155,7 +155,7 @@ func (p *pass) mayGiveWay(s *slot, old *store.Task) bool {
 	}
 	// A slot that is in the middle of its own handover may be about to free the extra room, or may just have, before placement has seen it.
 	s.blocked = true
-	return (othersServe || p.rules().OptionalOverlap) && p.sum.inFlight == 0 && !p.room().FitsBeside(old)
+	return p.sum.inFlight == 0 && !p.room().FitsBeside(old)
 }
 
 // endSurplus leaves one task to each slot that has several side by side, as soon as mayStop agrees.
@@ -245,7 +245,8 @@ func (p *pass) withdrawSuccessors() {
 }
 
 // waitsForStop reports whether the slot's next task must wait because another one is still stopping. Start-first tasks run side by side
-// anyway, so a long request on an old task delays no update and no rollback. node is that of the next task, or "" while it has none.
+// anyway, as far as mayOverlap lets them, so a long request on an old task delays no update and no rollback. node is that of the next
+// task, or "" while it has none.
 func (p *pass) waitsForStop(s *slot, node string) bool {
 	// A dead node is not waited for. But an order to start cannot be taken back, and a task that has no living node may start on that very one
 	// when it returns, with the old task still running there.

@@ -1,7 +1,7 @@
 // Package orchestrator decides which tasks exist and what they shall reach.
 //
 // Two controllers: the orchestrator compares each service with its tasks (slots, scale, restarts, rolling updates, rollback, moves off
-// nodes) and the reaper deletes what is done with and gives up what long dead nodes held. Both are pure: everything they decide on is in
+// nodes) and the reaper deletes what is done with and gives up what long dead nodes held. Both are pure: apart from a Gauge, all they go by is in
 // the store, also delays, restart attempts and how far an update is, so a new leader goes on where the last one stopped. What they
 // remember between steps are sums over tasks that were looked at, kept up slot by slot. Tasks are never moved or restarted, only replaced
 // in their slot by one of the next generation. It writes tasks' creation and desired states, the update status of services, and the end
@@ -19,6 +19,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
+	"skein/manager/headroom"
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -36,9 +37,23 @@ import (
 const maxCreates = 10_000
 
 // Controllers returns fresh controllers for one leadership term, placement and volumes included; run each with loop.Run.
-// Without room, placement knows no measurements.
-func Controllers(room func() placement.Room) []loop.Controller {
-	return []loop.Controller{New(), NewReaper(), placement.NewWithRoom(room), &volumes.Adopter{}}
+// Without a gauge, memory plays no part: placement prefers no node for it, and each has room for an overlap.
+func Controllers(gauge Gauge) []loop.Controller {
+	o := New()
+	o.gauge = gauge
+
+	var room func() placement.Room
+	if gauge != nil {
+		room = gauge.Room
+	}
+	return []loop.Controller{o, NewReaper(), placement.NewWithRoom(room), &volumes.Adopter{}}
+}
+
+// Gauge has the leader's measurements. *headroom.Meter is one, and describes the methods. None of them waits.
+type Gauge interface {
+	Room() placement.Room
+	Latest(nodeID string) headroom.Measurement
+	TaskSize(serviceID string) int64
 }
 
 // Orchestrator is the controller's value for one leadership term.
@@ -51,6 +66,9 @@ type Orchestrator struct {
 	ration   ration
 	members  memberTurns
 	room     int // tasks that this step may still create
+
+	gauge   Gauge                       // may be nil
+	budgets map[string]*headroom.Budget // by node, for one step: they count the overlaps that it has allowed
 }
 
 // cache holds what has been decoded from the store's records.
@@ -102,6 +120,7 @@ func (o *Orchestrator) Kinds() []store.Kind {
 func (o *Orchestrator) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
 	o.step++
 	o.room = maxCreates
+	o.budgets = map[string]*headroom.Budget{}
 	o.forgetObsoleteFacts(view)
 	var changes loop.Changes
 	for _, w := range o.gather(view, dirty, now) {

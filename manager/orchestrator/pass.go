@@ -295,7 +295,8 @@ func (p *pass) createOf(revision uint64, s *slot, startAfter int64, inherited *a
 	if n := len(s.tasks); n > 0 {
 		item.Generation = max(item.Generation, s.tasks[n-1].Generation+1)
 	}
-	if startAfter > p.now || s.unreachable != nil || p.waitsForStop(s, s.node) || p.mustWait(s) {
+	waitsForOthers := s.unreachable != nil || p.waitsForStop(s, s.node) || p.mustWait(s) || len(p.rivals(s, item.Generation)) > 0
+	if startAfter > p.now || waitsForOthers {
 		item.Desired = uint32(api.TaskReady)
 	}
 	if predecessor := p.predecessorOf(s); predecessor != api.Predecessor_NOT_RUNNING {
@@ -378,6 +379,7 @@ func (p *pass) promote() {
 			case t.StartAfter > p.now:
 				s.wakeAt(t.StartAfter)
 			case mustWait || p.waitsForStop(s, t.NodeID):
+			case !p.mayOverlap(s, t):
 			case s.unreachable == nil || p.takeOver(s, t):
 				p.out.run = append(p.out.run, t.ID)
 				p.out.cut()

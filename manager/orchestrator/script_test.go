@@ -35,7 +35,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 //	lineage              note later changes of services, as control does
 //	rollback NAME        as control does it by hand
 //	remove NAME
-//	fallback NAME, defaultorder NAME   what a deploy notes in package updatestate
+//	fallback NAME, defaultorder NAME, optionaloverlap NAME   what a deploy notes in package updatestate
 //	awaits NAME, recall NAME, release NAME   what the judge of answers notes there, and takes back
 //	convict NAME         a deploy pauses the update for its answers, and ends
 //	secret NAME, rmsecret NAME
@@ -129,6 +129,8 @@ func (sc *script) command(line string) {
 		sc.convict(args[1])
 	case "defaultorder":
 		sc.do(updatestate.SetDefaultOrder(args[1], true))
+	case "optionaloverlap":
+		sc.do(updatestate.SetOptionalOverlap(args[1]))
 	case "secret":
 		sc.do(&api.Change{Kind: &api.Change_PutDependency{PutDependency: &api.DependencyRecord{Id: args[1], Name: args[1], Kind: store.KindSecret}}})
 	case "rmsecret":

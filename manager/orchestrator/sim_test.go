@@ -235,7 +235,7 @@ func (s *sim) check() {
 			now[t.ID] = *t
 			s.checkTask(tx, t)
 			if t.Live() {
-				reserved[t.NodeID] += memory(tx, t)
+				reserved[t.NodeID] += reservedMemory(tx, t)
 			}
 			slot := fmt.Sprintf("%s.%d", t.ServiceID, t.Slot)
 			if t.Slot == 0 {
@@ -303,7 +303,7 @@ func (s *sim) checkTask(tx store.ReadTx, t *store.Task) {
 	}
 }
 
-func memory(tx store.ReadTx, t *store.Task) int64 {
+func reservedMemory(tx store.ReadTx, t *store.Task) int64 {
 	svc := tx.Service(t.ServiceID)
 	if svc == nil || svc.Revs[t.Revision] == nil || svc.Revs[t.Revision].TaskTemplate.Resources == nil {
 		return 0

@@ -76,7 +76,7 @@ type results struct {
 type sums struct {
 	made, busy, coming, dirtySlots, leaving, moving, failed int
 	serving, servingOld, servingGood                        int
-	inFlight, watched, passed, stranded                     int
+	inFlight, down, watched, passed, stranded               int
 	servingNew, proven, needsRoom                           int
 	broken, onTrial, passedEarlier, absent, present         int
 	wanting, hasRun, failedToStart                          int
@@ -135,7 +135,7 @@ func (m *summary) count(s *share, by int) {
 		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
 		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial}, {s.absent, &m.absent}, {s.present, &m.present},
 		{s.passedEarlier, &m.passedEarlier}, {s.wanting, &m.wanting}, {s.hasRun, &m.hasRun},
-		{s.failedToStart != "", &m.failedToStart},
+		{s.failedToStart != "", &m.failedToStart}, {s.busy && !s.serving, &m.down},
 	} {
 		if c.on {
 			*c.n += by

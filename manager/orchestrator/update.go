@@ -290,6 +290,9 @@ func (p *pass) untilServing(s *slot) (keep *store.Task) {
 		if noRoom(t) || s.unreachable != nil || p.clean(t) {
 			continue // it serves nobody, and could take the node that the new one needs
 		}
+		if t.Desired < api.TaskRunning && p.hasOptionalOverlap() {
+			continue // it waits for the same memory as the new one will, and both would start when that is free
+		}
 		if p.servesLastGood(t) {
 			return t
 		}

@@ -33,6 +33,7 @@ type world struct {
 
 	notesLineage bool
 	room         placement.Room
+	memory       memory
 }
 
 type driven struct {
@@ -61,7 +62,7 @@ func (w *world) newTerm() {
 		d.watcher.Close()
 	}
 	w.loops = nil
-	for _, c := range append(Controllers(func() placement.Room { return w.room }), &monitorReports{}) {
+	for _, c := range append(Controllers(w), &monitorReports{}) {
 		w.loops = append(w.loops, &driven{Driver: loop.NewDriver(w.store, c), watcher: w.store.Watch(c.Kinds()...)})
 	}
 }

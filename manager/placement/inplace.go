@@ -5,7 +5,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
-	"skein/manager/store/adjusted"
 	"skein/manager/store/serving"
 	"skein/manager/store/updatestate"
 	"skein/manager/volumes"
@@ -204,7 +203,7 @@ func suggestStopFirst(view store.ReadTx, next *store.Task, why explanation) expl
 	if svc == nil || next.Desired != api.TaskRunning || next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
 		return why
 	}
-	if rules := updatestate.Read(view, svc.Id); rules.OptionalOverlap || rules.DefaultOrder && adjusted.Replicas(view, svc) > 1 {
+	if updatestate.Read(view, svc.Id).DefaultOrder {
 		return why // the orchestrator goes on stop-first by itself
 	}
 	room := NewInPlace(view, svc)

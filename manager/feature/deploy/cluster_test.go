@@ -105,7 +105,11 @@ func (c *cluster) elect() {
 	rotations := secrets.New(feature.Env{Store: c.store}, c.answers, Idle)
 	maps.Copy(f.Routes, rotations.Routes)
 	term.Go(func() { _ = rotations.Run(ctx) })
-	for _, ctl := range orchestrator.Controllers(c.meter.Room) {
+	var gauge orchestrator.Gauge
+	if c.meter != nil {
+		gauge = c.meter
+	}
+	for _, ctl := range orchestrator.Controllers(gauge) {
 		term.Go(func() { _ = loop.Run(ctx, c.store, ctl) })
 	}
 	c.control, c.routes, c.resign = control.New(cfg), f.Routes, func() { cancel(); term.Wait() }

@@ -20,11 +20,11 @@ type Rules struct {
 	// fallback is in rotation. The new tasks of a service without routes leave rotation.
 	Recall *route.Split
 
-	// DefaultOrder says that Skein has chosen start-first, and not the file. Where there is no room for an extra task, the update is
-	// stop-first. It outlasts the deploy, because rollbacks and rotations need the same room.
+	// DefaultOrder says that Skein has chosen start-first, and not the file. Where reservations leave no room for an extra task, the
+	// update is stop-first. It outlasts the deploy, because rollbacks and rotations need the same room.
 	DefaultOrder bool
-	// OptionalOverlap says that the planner has made that choice, for a service that Docker and earlier releases update stop-first. So even
-	// its only task gives way where there is no room, and without a route it starts first only while it has several replicas.
+	// OptionalOverlap says that the planner has made that choice, for a service that Docker and earlier releases update stop-first. Without
+	// a route, it starts first only while it has several replicas, and only on nodes that have the memory for both tasks.
 	OptionalOverlap bool
 	// NamedStopFirst says that the file has "order: stop-first". A stored spec cannot tell, because managers and Docker's client fill
 	// that in as the default. It counts only while the spec is stop-first.
