@@ -34,6 +34,12 @@ type OOMRanker interface {
 	RankForOOM(*api.Assignment)
 }
 
+// OOMWitness is a Controller that sees the kernel kill processes of a container that goes on running.
+type OOMWitness interface {
+	// HasOOMKill reports whether the running container has lost a process for lack of memory.
+	HasOOMKill() bool
+}
+
 // Notice is an error of Controller.Wait that says what is wrong with a task that goes on running; empty: nothing any more.
 type Notice struct {
 	Code reason.Code

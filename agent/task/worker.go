@@ -28,6 +28,9 @@ type worker struct {
 	unhealthySince time.Time  // when its health check gave it up; zero before
 	publishing     sync.Mutex // keeps the reports of several goroutines in order
 	status         runningStatus
+
+	// hadOOMKill says whether the kernel had killed a process of the task before it began to stop. It is nil until then.
+	hadOOMKill *bool
 }
 
 // errLost ends a task that ran before the daemon or the machine was restarted.
@@ -261,6 +264,8 @@ func (w *worker) observe(ctx context.Context) stage {
 
 // drain lets the clients end that the task still has: no new ones are sent to it any more.
 func (w *worker) drain(ctx context.Context) stage {
+	w.noteEarlierOOMKills()
+
 	limit, all := w.drainTime()
 	if err := w.ctl.Quiet(ctx, limit, all); err != nil && ctx.Err() == nil {
 		w.log.Warn("cannot check the task's connections; stopping it", "err", err)
@@ -304,6 +309,8 @@ func (w *worker) stopSick(ctx context.Context, cause Exit) stage {
 
 // stop ends the container, whatever was done of it.
 func (w *worker) stop(ctx context.Context) stage {
+	w.noteEarlierOOMKills()
+
 	var last Exit
 	ok := w.retry(ctx, "stop container", func(ctx context.Context) error {
 		if err := w.ctl.Shutdown(ctx); err != nil {
@@ -322,7 +329,7 @@ func (w *worker) stop(ctx context.Context) stage {
 			w.log.Warn("remove container", "err", err)
 		}
 	}
-	w.reportExit(api.TaskShutdown, "shutdown", nil, last)
+	w.reportShutdown(last)
 	return nil
 }
 
@@ -330,7 +337,7 @@ func (w *worker) stop(ctx context.Context) stage {
 func (w *worker) ended(exit Exit) stage {
 	switch {
 	case w.stopWanted():
-		w.reportExit(api.TaskShutdown, "shutdown", nil, exit)
+		w.reportShutdown(exit)
 	case exit.Code == 0 && exit.Err == "":
 		w.reportExit(api.TaskComplete, "finished", nil, exit)
 	default:
@@ -468,7 +475,7 @@ func (w *worker) newReport(state api.TaskState, message string, err error) *api.
 	r := &api.TaskReport{TaskId: w.id, State: uint32(state), Time: time.Now().UnixNano(), Message: message, NodeId: w.assignment().NodeId}
 	if err != nil && err.Error() != "" {
 		r.Err = err.Error()
-		r.Reason = cmp.Or(reason.Of(err), reason.Reason{Code: reason.Other}).Encode() // without any, managers of 0.15.0 would read the text
+		r.Reason = cmp.Or(reason.Of(err), reason.Reason{Code: reason.Other}).Encode()
 	}
 	w.status.addCheck(r)
 	if w.ctl != nil {

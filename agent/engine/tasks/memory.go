@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"skein/agent/engine/record"
+	"skein/agent/engine/stats"
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/manager/api/checkup"
@@ -21,6 +22,21 @@ func (x *Executor) RankForOOM(a *api.Assignment) {
 	if x.cfg.Memory != nil {
 		x.cfg.Memory.Rank(a)
 	}
+}
+
+// HasOOMKill implements task.OOMWitness.
+func (t *controller) HasOOMKill() bool {
+	c := t.Engine.TaskContainer(t.a.TaskId)
+	if c == nil {
+		return false
+	}
+
+	r, _, _ := c.Watch()
+	if !r.State.Active() {
+		return false
+	}
+	meter, ok := stats.NewMeter(r.State.Pid)
+	return ok && meter.Kills() > 0
 }
 
 // shortageOf returns nil unless the container was killed because its node ran out of memory.

@@ -3,6 +3,7 @@
 package tasktest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,9 @@ type Script struct {
 	ClientsTime  time.Duration // how long clients stay after the task left rotation
 	ShutdownTime time.Duration
 	ShutdownErrs []error
-	DiesUnseen   bool // its process is gone, and Wait has not learned of it
+	StopExit     task.Exit // after ShutdownTime; zero: code 143
+	HasOOMKill   bool      // it has lost a process for lack of memory while it ran
+	DiesUnseen   bool      // its process is gone, and Wait has not learned of it
 }
 
 // Executor is a fake node. The zero value is not usable; call NewExecutor.
@@ -354,7 +357,7 @@ func (c *controller) Shutdown(ctx context.Context) error {
 	c.e.mu.Lock()
 	defer c.e.mu.Unlock()
 	if x := c.e.containers[c.id]; x != nil && x.running {
-		c.e.endLocked(x, task.Exit{Code: 143})
+		c.e.endLocked(x, cmp.Or(c.script.StopExit, task.Exit{Code: 143}))
 	}
 	return nil
 }
@@ -367,6 +370,8 @@ func (c *controller) Remove(context.Context) error {
 }
 
 func (c *controller) Info() task.Info { return c.info }
+
+func (c *controller) HasOOMKill() bool { return c.script.HasOOMKill }
 
 func (c *controller) Alive() bool { return !c.script.DiesUnseen }
 
