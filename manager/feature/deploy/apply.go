@@ -68,6 +68,9 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	p.plan.Notices = append(p.plan.Notices, forAuthor...)
 	p.rankNotices()
 
+	if err := s.expectStopFirst(ctx, p); err != nil {
+		return project.Plan{}, err
+	}
 	s.warnOfMemory(ctx, p)
 	files := p.files()
 	p.view(func(tx store.ReadTx) {

@@ -500,5 +500,13 @@ func allowedPause(svc *store.Service) (sum time.Duration) {
 	if c.Healthcheck != nil {
 		sum += c.Healthcheck.StartPeriod
 	}
-	return sum + *cmp.Or(c.StopGracePeriod, new(time.Duration))
+
+	// A slot that stops first waits for its old task, which has the grace period of its own version.
+	var grace time.Duration
+	for _, spec := range []*swarm.ServiceSpec{svc.Spec, svc.Previous} {
+		if spec != nil && spec.TaskTemplate.ContainerSpec != nil {
+			grace = max(grace, *cmp.Or(spec.TaskTemplate.ContainerSpec.StopGracePeriod, new(time.Duration)))
+		}
+	}
+	return sum + grace
 }

@@ -100,7 +100,11 @@ func (p *planner) noteGrowth(tx store.ReadTx, serviceID string, before, after fo
 		}
 	}
 
-	if svc := tx.Service(serviceID); svc != nil && len(replaced) > 0 && !p.cluster.StopFirst[serviceID] {
+	switch svc := tx.Service(serviceID); {
+	case svc == nil || len(replaced) == 0 || p.cluster.StopFirst[serviceID]:
+	case orchestrator.OverlapNeedsMemory(tx, svc):
+		growth.OptionalOn = keys(replaced)
+	default:
 		growth.Overlaps = p.overlaps(tx, svc, replaced, len(after))
 	}
 	p.growth = append(p.growth, growth)
@@ -120,6 +124,22 @@ func (p *planner) overlaps(tx store.ReadTx, svc *store.Service, replaced map[str
 		overlaps[node] = max(1, atOnce-others)
 	}
 	return overlaps
+}
+
+// expectStopFirst says which services will stop first for lack of memory. The forecast takes every node to have room, because the digest
+// must not change with a measurement. So this is only for plans that are shown.
+func (s *server) expectStopFirst(ctx context.Context, p *planner) error {
+	withoutRoom := s.Headroom.WithoutRoom(ctx, p.growth)
+	if len(withoutRoom) == 0 {
+		return nil
+	}
+
+	for i, c := range p.plan.Changes {
+		if c.Kind == kindService && withoutRoom[p.target.Services[c.Name].ID] {
+			p.plan.Changes[i].StopFirst = true
+		}
+	}
+	return p.describeRollout(ctx)
 }
 
 // memoryMayRunShort stands in a deploy's record for the warning of its plan, whose figures differ each time.

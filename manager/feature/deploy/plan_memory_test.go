@@ -187,3 +187,48 @@ func TestTheSameShortageOfMemoryIsRoutine(t *testing.T) {
 		}
 	})
 }
+
+func TestPlanExpectsWorkersWithoutRoomToStopFirst(t *testing.T) {
+	for _, test := range []struct {
+		name        string
+		availableMB int64
+		options     []option
+		stopsFirst  bool
+		warns       bool
+	}{
+		{name: "room", availableMB: 700},
+		{name: "no room", availableMB: 50, stopsFirst: true},
+		{name: "a written order", availableMB: 50, options: []option{with(`"UpdateConfig":{"Order":"start-first"}`)}, warns: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.resign()
+				c.meter = headroom.New(c.store, func(_ context.Context, tasksByNode map[string][]string) map[string]headroom.Reading {
+					reading := headroom.Reading{AvailableMemory: test.availableMB << 20, TotalMemory: 1 << 30, TaskMemory: map[string]int64{}}
+					for _, task := range tasksByNode["n0"] {
+						reading.TaskMemory[task] = 100 << 20
+					}
+					return map[string]headroom.Reading{"n0": reading}
+				})
+				c.elect()
+
+				options := append([]option{readAsCompose, replicas(2), placed(`"Constraints":["node.id==n0"]`)}, test.options...)
+				c.deploy(shop(app("worker", "v1", options...)), project.Succeeded)
+
+				next := shop(app("worker", "v2", options...))
+				plan := c.plan(next)
+				warns := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return strings.Contains(n.Text, "of memory on") })
+				if got := plan.Changes[0].StopFirst; got != test.stopsFirst || warns != test.warns {
+					c.Errorf("stops first: %t, with the notices %v", got, plan.Notices)
+				}
+				if strings.Contains(plan.Rollout, "stop-first") != test.stopsFirst {
+					c.Errorf("the rollout is %q", plan.Rollout)
+				}
+
+				// The estimate is no part of what is approved.
+				next.Plan = plan.Digest
+				c.deploy(next, project.Succeeded)
+			})
+		})
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	loadapi "skein/manager/api/load"
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
@@ -41,9 +40,7 @@ func (p *planner) withChosenOrder(want project.Service, revised *swarm.ServiceSp
 
 	var startsFirst bool
 	p.view(func(tx store.ReadTx) {
-		// A leader of an earlier release would take the stable host names from some of these services.
-		isSupported := tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
-		startsFirst = isSupported && startsFirstByDefault(revised) && volumes.Open(tx, nil).SoleWriter(revised) == ""
+		startsFirst = startsFirstByDefault(revised) && volumes.Open(tx, nil).SoleWriter(revised) == ""
 	})
 	if !startsFirst {
 		return revised

@@ -21,7 +21,7 @@ func TestStartFirstWithoutRoomForAnExtraTask(t *testing.T) {
 	}{
 		"Skein chose the order":    {replicas(4), true, true, 3, project.Succeeded},
 		"the file names the order": {replicas(4), false, false, 4, project.RolledBack},
-		"a single replica":         {oneNode, true, false, 1, project.RolledBack},
+		"a single replica":         {oneNode, true, true, 0, project.Succeeded},
 		"there is room":            {replicas(3), true, false, 3, project.Succeeded},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -25,6 +25,7 @@ func (p *pass) finish() {
 	}
 	p.Warnings = append(p.Warnings, p.heard.Warnings...)
 	p.warnOfKilledTasks()
+	p.warnOfStopsOutOfMemory()
 	p.completeFinishedUpdates()
 
 	if shortfall := cmp.Or(p.lostEdit(), siteFailure); shortfall != nil {

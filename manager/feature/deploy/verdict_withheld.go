@@ -56,11 +56,7 @@ func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict)
 	}
 	if added := rec.addWithheld(changed, node, project.WithheldChanged); len(added) > 0 {
 		rec.Warnings = append(rec.Warnings, "warning: "+describeChanged(added, node, svc.Name))
-
-		// A leader of 0.15.0 would roll the deploy back for it.
-		if tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults {
-			rec.noteLostEdit(svc.Name, node, added, fmt.Sprintf(`move the node's version away, and run "skein restart %s"`, svc.Name))
-		}
+		rec.noteLostEdit(svc.Name, node, added, fmt.Sprintf(`move the node's version away, and run "skein restart %s"`, svc.Name))
 	}
 	if digest(rec) != unchanged {
 		rec.save(tx)
