@@ -154,6 +154,35 @@ func addFiveServices(ctx context.Context, s *shop) error {
 	})
 }
 
+// addWorkers adds two workers of 150 MB, whose file names no order.
+func addWorkers(ctx context.Context, s *shop) error {
+	return s.user(ctx, nil, deployArgs("jobs")...)
+}
+
+// replaceBusyWorkers fails unless both old workers finish their jobs.
+func replaceBusyWorkers(ctx context.Context, s *shop) error {
+	if err := s.user(ctx, []string{"RELEASE=2"}, deployArgs("jobs")...); err != nil {
+		return err
+	}
+
+	var ended []task
+	hasEnded := func(t task) bool { return t.service == "jobs_worker" && ofRelease(1)(t) && !t.runs }
+	err := s.await(ctx, "the end of both old workers", func(context.Context) bool {
+		ended = s.tasks.matching(hasEnded)
+		return len(ended) == 2
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, t := range ended {
+		if t.exitCode != 0 {
+			return fmt.Errorf("%s has not finished its job: exit code %d, error %q", t.name(), t.exitCode, t.lastError)
+		}
+	}
+	return nil
+}
+
 // addOnlyReplica adds a service without a volume, whose one process holds so much memory.
 func addOnlyReplica(on node, megabytes int) act {
 	return func(ctx context.Context, s *shop) error {

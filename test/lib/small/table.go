@@ -87,6 +87,10 @@ var Table = []Case{
 		prepare: []act{leaveAvailable(manager, nearlyFullMB)}, act: build,
 	}),
 	typicalShop(Case{Name: "file-copy", Fits: true, MayThrash: true, replicas: 3, prepare: []act{writeFile, leaveAvailable(manager, nearlyFullMB)}, act: copyFile}),
+	typicalShop(Case{
+		Name: "busy-workers", Fits: true, replicas: 1,
+		prepare: []act{addWorkers, leaveAvailable(manager, 100)}, act: replaceBusyWorkers,
+	}),
 	// The manager has room for two of the five, and the worker for four.
 	typicalShop(Case{
 		Name: "five-services", Workers: 1, Fits: true, LosesNoRequest: true, replicas: 3, variables: []string{"QUEUE_ROLE=worker"},

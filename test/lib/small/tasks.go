@@ -27,6 +27,7 @@ type task struct {
 	// wasKilled includes the loss of one process, which gunicorn and PostgreSQL survive.
 	wasKilled bool
 	lastError string
+	exitCode  int
 }
 
 func (t task) name() string { return fmt.Sprint(t.service, ".", t.slot) }
@@ -113,6 +114,7 @@ func (l *taskLog) read(ctx context.Context) error {
 			runs:      t.Status.State == swarm.TaskStateRunning,
 			wasKilled: l.byID[t.ID].wasKilled || showsKill(t.Status),
 			lastError: t.Status.Err,
+			exitCode:  t.Status.ContainerStatus.ExitCode,
 		}
 	}
 	return nil

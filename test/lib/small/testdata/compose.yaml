@@ -103,6 +103,20 @@ services:
     <<: *hog
     profiles: [store]
     volumes: ["files:/data"]
+  worker:
+    profiles: [jobs]
+    image: debian-python
+    command:
+      - /usr/bin/python3
+      - -c
+      - |
+        import signal, time
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+        heap = b"x" * (150 << 20)
+        signal.sigwait([signal.SIGTERM])
+        time.sleep(7) # It finishes its job.
+    environment: {RELEASE: "${RELEASE:-1}"}
+    deploy: {replicas: 2}
   blog:
     <<: *gunicorn
     profiles: [blog]
