@@ -8,7 +8,7 @@ import (
 	"skein/runtime/reason"
 )
 
-// This file reports the old tasks that ran out of memory while they were stopping. That says nothing about the new version, so it fails
+// This file reports the old tasks that ran out of memory before they had stopped. That says nothing about the new version, so it fails
 // no deploy. But they may have lost the work that they were finishing.
 
 // warnOfStopsOutOfMemory adds one line for each service. It waits for no task that is still stopping.
@@ -21,8 +21,7 @@ func (p *pass) warnOfStopsOutOfMemory() {
 
 		var killed []*store.Task
 		p.tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-			hasStopped := t.State() == api.TaskShutdown && t.Updated() >= p.Started.UnixNano()
-			if hasStopped && t.Status().Why().Code == reason.OutOfMemory {
+			if p.ranOutOfMemory(svc, t) {
 				killed = append(killed, t.Task())
 			}
 			return true
@@ -33,13 +32,32 @@ func (p *pass) warnOfStopsOutOfMemory() {
 	}
 }
 
+// ranOutOfMemory reports whether the kernel has killed an old task, or one of its processes, while this deploy replaced it.
+func (p *pass) ranOutOfMemory(svc *store.Service, t store.TaskRef) bool {
+	if !t.State().Terminal() || t.Updated() < p.Started.UnixNano() {
+		return false
+	}
+
+	why := t.Status().Why()
+	if why.Code != reason.OutOfMemory {
+		return false
+	}
+	if t.State() == api.TaskShutdown {
+		return true
+	}
+
+	// A new task that starts first may fill the node before the old one is told to stop.
+	isOld := t.Created() < p.Started.UnixNano() && t.Revision() != svc.Revision
+	return isOld && why.Node != "" && hasStartFirst(svc.Spec)
+}
+
 func describeStopsOutOfMemory(svc *store.Service, killed []*store.Task) string {
 	who := fmt.Sprintf("old task %s of %s", killed[0].ID, svc.Name)
 	if len(killed) > 1 {
 		who += fmt.Sprintf(" (and %d more)", len(killed)-1)
 	}
 
-	const what = "ran out of memory while it was stopping, and may have lost its work"
+	const what = "ran out of memory before it had stopped, and may have lost its work"
 	node := killed[0].Status.Why().Node
 	switch {
 	case node == "":

@@ -16,12 +16,15 @@ func TestWarningOfAStopOutOfMemory(t *testing.T) {
 	for _, test := range []struct {
 		name, order string
 		why         reason.Reason
+		failsEarly  bool   // before it is told to stop
 		fix         string // empty: no warning
 	}{
 		{name: "a plain stop", order: "start-first"},
 		{name: "its own limit", order: "start-first", why: reason.Reason{Code: reason.OutOfMemory}, fix: "raise its memory limit"},
 		{name: "an overlap", order: "start-first", why: reason.Reason{Code: reason.OutOfMemory, Node: "n7"}, fix: `n7, or set "order: stop-first"`},
 		{name: "a full node", order: "stop-first", why: reason.Reason{Code: reason.OutOfMemory, Node: "n7"}, fix: "n7, or run fewer tasks"},
+		{name: "killed beside its successor", order: "start-first", failsEarly: true, why: reason.Reason{Code: reason.OutOfMemory, Node: "n7"}, fix: "n7"},
+		{name: "at its old limit before its turn", order: "start-first", failsEarly: true, why: reason.Reason{Code: reason.OutOfMemory}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -35,13 +38,16 @@ func TestWarningOfAStopOutOfMemory(t *testing.T) {
 					time.Sleep(10 * time.Millisecond) // virtual time, and less than a node takes to report
 					c.store.View(func(tx store.ReadTx) {
 						for _, task := range tx.TasksByService(id) {
-							if task.Desired > api.TaskRunning {
+							if task.Desired > api.TaskRunning || test.failsEarly && task.State == api.TaskRunning {
 								old = task
 							}
 						}
 					})
 				}
 				report := &api.TaskReport{TaskId: old.ID, NodeId: old.NodeID, State: uint32(api.TaskShutdown), Reason: test.why.Encode()}
+				if test.failsEarly {
+					report.State = uint32(api.TaskFailed)
+				}
 				storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
 
 				said := strings.Join(c.await(started, project.Succeeded).Warnings, "\n")
