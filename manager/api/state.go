@@ -49,9 +49,6 @@ const (
 	MinLevel = FeatureLevel - 1
 	// PreviousRelease is the version that goes with MinLevel: the oldest client or daemon that this binary talks to.
 	PreviousRelease = "0.16.0"
-	// LevelSafeDefaults is the level of managers that protect data by default, and of nodes that report what those managers need to know
-	// about their volumes and tasks.
-	LevelSafeDefaults = 14
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

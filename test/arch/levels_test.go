@@ -36,7 +36,7 @@ func TestOldLevelsAreFound(t *testing.T) {
 		{name: "a comparison with a node", file: "manager/control/a.go", code: "var _ = n.FeatureLevel < " + old, want: 1},
 		{name: "a comparison with the cluster", file: "manager/control/a.go", code: "var _ = " + old + " <= tx.Cluster().GetFeatureLevel()", want: 1},
 		{name: "a level below the bound", file: "manager/control/a.go", code: "var _ = api.MinLevel - 1", want: 1},
-		{name: "today's level", file: "manager/api/a.go", code: "const LevelSafeDefaults = " + current},
+		{name: "today's level", file: "manager/api/a.go", code: "const LevelOfToday = " + current},
 		{name: "a node that has not reported", file: "manager/control/a.go", code: "var _ = n.FeatureLevel == 0"},
 		{name: "the bound", file: "manager/control/a.go", code: "var _ = n.FeatureLevel < api.MinLevel"},
 		{name: "the replay", file: "manager/store/replay.go", code: "const levelImages = 5"},
