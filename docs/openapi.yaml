@@ -3637,7 +3637,7 @@ components:
           description: LacksReadOnly says that only a missing :ro keeps the files from being uploaded.
           type: boolean
         Oversized:
-          description: Oversized says that the files which git tracks there are past the limits for seeds.
+          description: SeedsFailed says that the files which git tracks there are past the limits for seeds, or cannot be read. There may be no Samples then. Clients and managers of 0.16.0 know it by its name in JSON.
           type: boolean
         Path:
           description: Path is that of the Bind.
@@ -8422,6 +8422,28 @@ paths:
           name: node
           schema:
             type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.NetPath'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node
+      x-audited: false
+      x-right: admin
+  /skein/net/relayed:
+    get:
+      description: Lists this node's relayed paths to the managers, if it reaches none of them directly. Waits for the paths of a node that has just joined.
+      operationId: GetRelayedPaths
       responses:
         "200":
           content:

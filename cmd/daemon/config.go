@@ -107,7 +107,7 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.DiskReserve, "disk-reserve", "64m", "free space below which a manager hands over the leadership, or else refuses deploys, so that a full disk cannot damage the log")
 	f.BoolVar(&c.NoCopies, "no-registry-copies", false, "keep no spare copies here of images that were built on, pushed to or pulled by other nodes")
 	f.IntVar(&c.RegistryPort, "registry-port", defaultRegistryPort, "port of this node's image registry, on loopback and in a cluster also on the advertised address; 0: none")
-	f.IntVar(&c.ImageCleanup, "image-cleanup", 85, "disk usage in percent at which to remove unused images that can be pulled again, old builds that have a tag, and the files of ended tasks; 0: never remove any of them")
+	f.IntVar(&c.ImageCleanup, "image-cleanup", 85, "disk usage in percent at which to remove unused images that can be pulled again, old builds that have a tag, versions that only a rollback needs, and the files of ended tasks; 0: never remove any of them")
 	f.StringVar(&c.ACMEDNSHook, "acme-dns-hook", "", "program that publishes TXT records for wildcard certificates, on managers; run as: PROGRAM present|cleanup NAME VALUE")
 	f.BoolVar(&c.ACMEPrivate, "acme-private-only", false, "order no certificates from a CA at a public address")
 }
