@@ -122,7 +122,7 @@ func (p *pass) routesToRetest() (all []answers.NewRoutes) {
 
 // planRouteRetests lets a rollback return to a revision whose routes had failed, since a migration by hand may have cured it.
 func (p *planner) planRouteRetests(context.Context) error {
-	if p.earlier == nil {
+	if p.intent != project.IntentRollback {
 		return nil
 	}
 

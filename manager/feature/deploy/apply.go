@@ -80,7 +80,7 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 }
 
 func newRequest(r feature.Request, p project.Project) (*request, error) {
-	req := &request{Project: p, stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r), verified: r.Query[project.QueryVerified]}
+	req := &request{Project: p, intent: p.Intent(), stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r), verified: r.Query[project.QueryVerified]}
 	if err := checkOptions(r.Ref, req.Options); err != nil {
 		return nil, err
 	}
@@ -219,7 +219,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 	if req.Plan != "" && req.Plan != p.plan.Digest {
 		return nil, nil, errChanged(req.stack)
 	}
-	if isRollback := req.earlier != nil; !isRollback {
+	if req.intent != project.IntentRollback {
 		ctx = store.AddingLoad(ctx)
 	}
 	err = s.update(ctx, func(tx store.WriteTx) error {
@@ -238,7 +238,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 		if len(p.risks) > 0 { // The gate has let them pass.
 			rec.log("Allowed: %.2000s", p.confidential(tx).Message(strings.Join(p.namesAtStake(), ", ")))
 		}
-		if req.change != nil && p.plan.Rollout != "" { // A change of variables shows no plan.
+		if req.intent == project.IntentVariables && p.plan.Rollout != "" { // A change of variables shows no plan.
 			rec.logRoutine("Rollout: %.2000s", p.plan.Rollout)
 		}
 		if rec.judgesSite() {

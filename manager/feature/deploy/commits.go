@@ -13,9 +13,9 @@ import (
 // commit returns that of the deploy which is about to begin.
 func (p *planner) commit(tx store.ReadTx) project.Commit {
 	switch {
-	case p.change != nil:
+	case p.intent == project.IntentVariables:
 		return liveCommit(tx, p.stack)
-	case p.earlier != nil:
+	case p.intent == project.IntentRollback:
 		return p.returnsTo.Commit
 	case p.Source != nil:
 		return p.Source.Commit.Bounded()

@@ -32,7 +32,7 @@ func (p *planner) confidential(tx store.ReadTx) *redact.Values {
 // confidentialInSpecs is confidential for the changes of a plan.
 func (r *request) confidentialInSpecs(tx store.ReadTx) *redact.Values {
 	var changing map[string]string
-	if r.change != nil {
+	if r.intent == project.IntentVariables {
 		changing = r.change.Set
 	}
 	return r.addOwnValues(tx, appvars.ConfidentialInSpecs(tx, r.stack, r.Source, changing))
@@ -45,7 +45,7 @@ func (r *request) addOwnValues(tx store.ReadTx, values *redact.Values) *redact.V
 		values.AddVariables(r.Source.Values)
 		values.AddVariables(r.Source.Shadowed)
 	}
-	if r.change != nil {
+	if r.intent == project.IntentVariables {
 		values.AddVariables(r.change.Set)
 	}
 	for _, s := range r.Services {

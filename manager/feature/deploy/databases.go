@@ -17,7 +17,7 @@ import (
 
 // checkDatabaseServers must run before planTasks, while the view has the services as they are deployed.
 func (p *planner) checkDatabaseServers(context.Context) (refusal error) {
-	if p.earlier != nil {
+	if p.intent == project.IntentRollback {
 		return nil // A rollback is never refused: see failureOfLockedOut.
 	}
 

@@ -17,7 +17,7 @@ func (p *planner) storeDependsOn(tx store.WriteTx, rec *record) {
 	for name := range p.before.Services { // A deploy without pruning may name only some of them.
 		graph[name] = rec.DependedOn[name]
 	}
-	if p.change == nil { // A change of variables has no file.
+	if p.intent != project.IntentVariables { // A change of variables has no file.
 		for _, svc := range p.Services {
 			graph[svc.Spec.Name] = keys(svc.DependsOn)
 		}

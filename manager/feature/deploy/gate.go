@@ -14,9 +14,13 @@ import (
 // The gate refuses a plan that would abandon or endanger data, unless the request allows each thing at stake by its name. The files
 // gate_*.go have the rules. Each compares the stack before and after, so a bad state that a deploy leaves as it is never stops one.
 
+// isGated reports whether the plan deploys a stack's own files. Rollbacks, changes of variables, updates of one service and previews
+// pass the gate.
+func (p *planner) isGated() bool { return p.intent.BringsFiles() && !p.isPreview }
+
 // addRisk notes what this deploy newly puts at stake.
 func (p *planner) addRisk(risks ...project.Risk) {
-	if p.isGated {
+	if p.isGated() {
 		p.risks = append(p.risks, risks...)
 	}
 }
@@ -31,7 +35,7 @@ func (p *planner) namesAtStake() (names []string) {
 // noticesForAuthor completes a plan with the gate's verdict, and with what it means for other stacks. These notices depend on who asks.
 // So they are part of the response, and never of the deploy's record, which other users and webhooks get.
 func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []project.PlanNotice, _ error) {
-	if p.single {
+	if p.intent.EditsRunningSpecs() {
 		return nil, nil
 	}
 

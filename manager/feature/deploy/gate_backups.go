@@ -21,7 +21,7 @@ import (
 // checkBackupSettings finds the backups that new settings would delete or never make. It asks targets, so it runs outside the turn of
 // plans. It returns a warning for each target that does not answer.
 func (s *server) checkBackupSettings(ctx context.Context, p *planner) (uncounted []string, _ error) {
-	if !p.isGated || len(p.plan.Changes) == 0 {
+	if !p.isGated() || len(p.plan.Changes) == 0 {
 		return nil, nil
 	}
 

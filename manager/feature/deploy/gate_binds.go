@@ -39,7 +39,7 @@ func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 		p.noticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
 		p.warnOfUntracked(b)
 	case p.isDatabaseDirectory(b), p.getsSeedsFromAbove(b):
-	case hasLocal && p.isGated:
+	case hasLocal && p.isGated():
 		if (isNew || isUnfilled) && !p.hasReportedData(b) {
 			p.checkHiddenFiles(b, local, taken)
 			isAsked = true
@@ -146,7 +146,7 @@ func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
 	if isUploadable(b) {
 		fix += ", or set " + bindSetting(b, project.BindFiles) + " to upload the project's files"
 	}
-	if !p.isGated {
+	if !p.isGated() {
 		p.noticeAbout(project.Warns, b.Path, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is empty where it is missing. %s", former.Source, b.Source, fix))
 		return
 	}
@@ -172,7 +172,7 @@ func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
 // or cannot be read. On the server, they need none.
 func (p *planner) checkStaleSeeds(b project.Bind) (isAsked bool) {
 	i := slices.IndexFunc(p.review.LocalFiles, func(local project.LocalFiles) bool { return local.Path == b.Path && local.SeedsFailed })
-	if i < 0 || !p.isGated {
+	if i < 0 || !p.isGated() {
 		return false
 	}
 
@@ -202,7 +202,7 @@ func (p *planner) checkStaleSeeds(b project.Bind) (isAsked bool) {
 func (p *planner) checkReleaseFolder(b project.Bind) {
 	local, hasLocal := p.localFiles(b)
 	staysElsewhere := hasLocal && isWholeProject(b) && b.Relative && local.Source != b.Source
-	if !staysElsewhere || !p.before.bindsPath(b.Source) || !p.isGated {
+	if !staysElsewhere || !p.before.bindsPath(b.Source) || !p.isGated() {
 		return
 	}
 
@@ -298,7 +298,7 @@ func hasSecretAt(spec *swarm.ServiceSpec, target string) bool {
 
 // checkReplacedUpload refuses a path of the nodes that has no files in the place of uploaded ones.
 func (p *planner) checkReplacedUpload(service, source, target string) {
-	if !p.isGated {
+	if !p.isGated() {
 		p.notice(project.Warns, "service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
 			service, source, target)
 		return

@@ -19,7 +19,7 @@ import (
 
 // noteWrittenData must run before the plan writes to its copy of the cluster, or replaces binds.
 func (p *planner) noteWrittenData(context.Context) error {
-	if !p.isGated {
+	if !p.isGated() {
 		return nil
 	}
 

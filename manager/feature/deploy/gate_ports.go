@@ -17,9 +17,8 @@ import (
 
 // decidePrivatePorts gives a label to each port of a database, broker or debugger for which the file names no address.
 func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
-	// Only "stack deploy" sets RunJobs. It keeps Docker's default, and package revise keeps closed what is closed.
-	fromStoredSpecs := p.earlier != nil || p.change != nil
-	if p.RunJobs || fromStoredSpecs {
+	// The other commands keep Docker's default, and package revise keeps closed what is closed.
+	if p.intent != project.IntentDeploy {
 		return
 	}
 
@@ -33,7 +32,7 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 		}
 
 		// Nobody can allow anything for a preview, so its ports close.
-		if !isPublic || !p.isGated {
+		if !isPublic || !p.isGated() {
 			spec.Labels[key] = hostaddr.Loopback
 			p.noticeAbout(project.Informs, subject, adviceOnClosedPort)
 			continue

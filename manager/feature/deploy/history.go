@@ -242,7 +242,7 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 		return nil, 0, noRevision(name, n)
 	}
 	rev := points[i].content
-	req := &request{Project: project.Project{Prune: true}, stack: name, earlier: &rev, settings: points[i].settings, returnsTo: points[i]}
+	req := &request{Project: project.Project{Prune: true}, intent: project.IntentRollback, stack: name, earlier: &rev, settings: points[i].settings, returnsTo: points[i]}
 	for _, service := range keys(rev.Services) {
 		if svc := rev.Services[service]; !runsWhenWritten(svc.Spec) {
 			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), noAuth)))
@@ -276,7 +276,7 @@ func noEarlierRevision(stack string, points []returnPoint) error {
 
 // checked stands for what agent/api/access sees of the cluster: the stack, and the objects that a rollback would make again.
 func checked(current revision, req *request) string {
-	if req != nil && req.earlier != nil {
+	if req != nil && req.intent == project.IntentRollback {
 		return digest(current, req.Networks, req.Secrets, req.Configs)
 	}
 	return digest(current)

@@ -11,7 +11,7 @@ import (
 // noteOneOffs names the one-off commands that run: old code may meet a migration, and no deploy clears a forgotten console.
 // It leaves out their arguments, which may hold a password.
 func (p *planner) noteOneOffs(context.Context) error {
-	if p.single {
+	if p.intent.EditsRunningSpecs() {
 		return nil
 	}
 

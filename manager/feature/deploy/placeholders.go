@@ -55,7 +55,7 @@ func (p *planner) newServiceID(tx store.ReadTx, spec *swarm.ServiceSpec) string 
 
 // dropUnwantedPlaceholders removes those of earlier deploys that this one does not take over.
 func (p *planner) dropUnwantedPlaceholders(tx store.WriteTx) {
-	if p.change != nil {
+	if p.intent == project.IntentVariables {
 		return // A change of variables does not say which services the stack should have.
 	}
 	for _, svc := range placeholdersOf(tx, p.stack) {

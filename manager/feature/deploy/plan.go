@@ -23,6 +23,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
+	"skein/manager/store/previewstate"
 	"skein/manager/store/stopstate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -34,12 +35,12 @@ const maxPlannedNodes = 5000
 // request is a project, or an earlier revision as one.
 type request struct {
 	project.Project
+	intent   project.Intent
 	stack    string
 	author   api.Author
 	verified []string      // images
 	earlier  *revision     // of a rollback
 	settings stackSettings // that the rollback leaves
-	single   bool          // stored specs, as "service update" would write them
 
 	review project.Review
 	// knowsGate is false for a caller of the API that has sent no review, and so has no flag to allow anything.
@@ -69,9 +70,9 @@ type planner struct {
 	placeholderIDs map[string]string  // by name
 	couldFailOver  []string           // the ids of the services that could before this deploy
 
-	isGated bool                         // false for rollbacks, changes of variables, updates of one service and previews, which always pass
-	risks   []project.Risk               // see addRisk
-	written map[string][]volumes.Written // by service, before this deploy
+	isPreview bool
+	risks     []project.Risk               // see addRisk
+	written   map[string][]volumes.Written // by service, before this deploy
 
 	pathChecks []pathCheck // see pathRisks
 
@@ -178,16 +179,15 @@ func (p *planner) run(ctx context.Context) error {
 	req := p.request
 	p.view(func(tx store.ReadTx) {
 		p.before = capture(tx, req.stack)
-		p.isGated = p.deploysOwnFile(tx)
+		_, p.isPreview = previewstate.Get(tx, req.stack)
 	})
 	if req.Checked != "" && req.Checked != checked(p.before, req) {
 		return errChanged(req.stack)
 	}
 	p.rec = &record{Deploy: project.Deploy{Stack: req.stack, Source: project.FromProject, Author: req.author.String()}, Options: req.Options}
 	p.rec.ClaimedBy = req.claimedBy
-	// Of the commands that supersede, only "stack deploy" sets RunJobs.
-	p.rec.SupersedeAsked = req.Supersede && !req.RunJobs
-	if req.earlier != nil {
+	p.rec.SupersedeAsked = req.Supersede && req.intent != project.IntentStackDeploy
+	if req.intent == project.IntentRollback {
 		p.rec.Source = project.FromRollback
 	}
 	if req.review.BeforeBuilds {
@@ -342,7 +342,7 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 // withoutCanary replaces a canary or blue/green update by a rolling one that needs room in the same way: the copy has no traffic to judge by.
 func (p *planner) withoutCanary(svc service) *swarm.ServiceSpec {
 	settings, _ := rollout.Parse(svc.Spec.Labels) // control has checked them
-	if settings == nil || p.earlier != nil {
+	if settings == nil || p.intent == project.IntentRollback {
 		return svc.Spec
 	}
 	spec := clone(svc.Spec)

@@ -9,7 +9,6 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature/data/backups"
 	"skein/manager/store"
-	"skein/manager/store/previewstate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
@@ -24,7 +23,7 @@ func (p *planner) planBackups(ctx context.Context) error {
 		for _, name := range keys(p.before.Services) {
 			changes = append(changes, volumes.ForgetReplacedSettings(tx, p.before.Services[name].Spec.Labels)...)
 		}
-		if p.deploysOwnFile(tx) {
+		if p.isGated() {
 			ofStack, err := p.planStackBackups(tx)
 			if err != nil {
 				return err
@@ -37,13 +36,6 @@ func (p *planner) planBackups(ctx context.Context) error {
 		return nil
 	})
 	return err
-}
-
-// deploysOwnFile is false for a request that is made of stored specs, and for a preview, whose data is meant to be thrown away.
-func (p *planner) deploysOwnFile(tx store.ReadTx) bool {
-	_, isPreview := previewstate.Get(tx, p.stack)
-	fromStoredSpecs := p.single || p.earlier != nil || p.change != nil
-	return !isPreview && !fromStoredSpecs
 }
 
 func (p *planner) planStackBackups(tx store.ReadTx) ([]*api.Change, error) {

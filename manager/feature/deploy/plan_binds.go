@@ -24,7 +24,7 @@ const copyFileFirst = ". If you set that for a file, copy it to the same absolut
 
 // planBinds decides for each bound path of the project whether its files take the place of the bind. It changes the services of the request.
 func (p *planner) planBinds(ctx context.Context) error {
-	if p.single || p.earlier != nil { // stored specs are past that
+	if !p.intent.BringsFiles() { // stored specs are past that
 		return nil
 	}
 	if err := checkBinds(p.Binds); err != nil {

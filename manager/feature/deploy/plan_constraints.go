@@ -27,7 +27,9 @@ func (p *planner) checkGlobalConstraints(context.Context) error {
 			}
 
 			cause := fmt.Sprintf("no node matches its constraints (%s)", strings.Join(sortedConstraints(spec), ", "))
-			if !p.refusesParking() || !constraintsTakeOffline(tx, spec) {
+
+			// To the other commands a constraint is an order, as it is to Docker.
+			if p.intent != project.IntentDeploy || !constraintsTakeOffline(tx, spec) {
 				p.noticeAbout(project.Warns, st.Name, cause+`, so it runs nowhere. Correct them, or label a node with "skein node update --label-add"`)
 				continue
 			}
@@ -38,13 +40,6 @@ func (p *planner) checkGlobalConstraints(context.Context) error {
 		}
 	})
 	return nil
-}
-
-// refusesParking is true for "skein deploy", "plan" and "apply". To the other commands a constraint is an order, as it is to Docker.
-func (p *planner) refusesParking() bool {
-	isStackDeploy := p.RunJobs
-	isRollback := p.earlier != nil
-	return !isStackDeploy && !isRollback && !p.single
 }
 
 // isGlobalWithoutNode also counts nodes that are down or drained: a constraint that matches one is no typo.

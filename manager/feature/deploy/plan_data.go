@@ -95,7 +95,7 @@ func settings(n network.CreateRequest) network.CreateRequest {
 }
 
 func (p *planner) planData(ctx context.Context) error {
-	if p.earlier != nil {
+	if p.intent == project.IntentRollback {
 		return p.planVersions(ctx)
 	}
 	for i, list := range [][]swarm.SecretSpec{p.Secrets, p.Configs} {
@@ -146,7 +146,7 @@ func (p *planner) planContent(ctx context.Context, kind string, want swarm.Secre
 	if !same {
 		err := p.setContent(ctx, have.Id, func(tx store.WriteTx) error {
 			putVersion := versions.PutFromFiles
-			if p.change != nil {
+			if p.intent == project.IntentVariables {
 				putVersion = versions.Put
 			}
 			version, err := putVersion(tx, have.Id, content, p.rec.Author, time.Now())

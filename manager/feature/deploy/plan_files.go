@@ -186,7 +186,7 @@ func (p *planner) planFiles(ctx context.Context) error {
 		if after[secret].id == "" { // or two revisions would differ in what only others need
 			delete(p.target.Data, id)
 		}
-		if needed[id] || p.single {
+		if needed[id] || p.intent.EditsRunningSpecs() {
 			continue
 		}
 		if _, err := p.control.RemoveDependency(ctx, &api.DependencyRequest{Kind: store.KindSecret, Ref: id}); err != nil {

@@ -26,7 +26,7 @@ func (p *planner) isUnfilled(b project.Bind) bool {
 
 // recordUnfilled is for a bind that is left to the nodes. An upload keeps the entry, since a rollback may bring the empty path back.
 func (p *planner) recordUnfilled(b project.Bind, isNew bool) {
-	if !p.isGated || !p.knowsGate {
+	if !p.isGated() || !p.knowsGate {
 		return
 	}
 
@@ -56,7 +56,7 @@ func (p *planner) gainsReadOnly(b project.Bind, former mount.Mount) bool {
 func (p *planner) isLateReadOnly(b project.Bind, former mount.Mount) bool {
 	_, hasLocal := p.localFiles(b)
 	isChange := p.gainsReadOnly(b, former) || former.Source == b.Source && p.isUnfilled(b)
-	return isChange && hasLocal && p.isGated && !p.staysWritten(b)
+	return isChange && hasLocal && p.isGated() && !p.staysWritten(b)
 }
 
 // staysWritten reports whether any service may write at, in or above a bind after this deploy.

@@ -22,7 +22,7 @@ const labelImage = "com.docker.stack.image"
 // warnOfMovedTags names the services whose data a moved tag puts at risk, and that the default pull_policy does not cover: Docker's
 // reader does not know that key, and a Redis without a volume counts as a cache.
 func (p *planner) warnOfMovedTags(context.Context) error {
-	if p.single || p.earlier != nil || p.change != nil { // Stored specs have their digests already.
+	if !p.intent.BringsFiles() { // Stored specs have their digests already.
 		return nil
 	}
 

@@ -79,7 +79,7 @@ func (p *planner) warnIfCutOff(caller, dependency string) {
 	}
 
 	text := fmt.Sprintf("running tasks cannot reach %s once it leaves network %s", dependency, strings.Join(left, ", "))
-	if p.earlier == nil { // A rollback has no file to edit.
+	if p.intent != project.IntentRollback { // A rollback has no file to edit.
 		text += ". Move in two steps: add the new network to both services and deploy, then drop the old one and deploy again"
 	}
 	p.noticeAbout(project.Warns, caller, text)

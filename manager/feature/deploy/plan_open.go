@@ -48,7 +48,7 @@ func (p *planner) warnOfOpenSuccessors(before, after protection.Routes) {
 
 // refuseExposure only warns where the gate does not judge, as in a rollback.
 func (p *planner) refuseExposure(risk project.Risk) {
-	if p.isGated {
+	if p.isGated() {
 		p.addRisk(risk)
 	} else {
 		p.event(project.Exposes, "%s", risk.Cause)
@@ -98,9 +98,8 @@ func (p *planner) judgeOpenPreviewRoute(open, original *protection.Route) {
 	cause := fmt.Sprintf("route %s is open to everybody, although production protects that service", open)
 	const fix = `Add "password" or "allow" to the file`
 
-	deploysFile := !p.single && p.earlier == nil && p.change == nil
 	wasServed := len(protection.RoutesOf(p.before.allSpecs()...).At(open.Address)) > 0
-	if deploysFile && !wasServed {
+	if p.intent.BringsFiles() && !wasServed {
 		p.risks = append(p.risks, project.Risk{Name: original.Host, Cause: cause, Fix: fix})
 	} else {
 		p.notice(project.Exposes, "%s. %s", cause, fix)

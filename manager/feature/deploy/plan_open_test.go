@@ -71,7 +71,7 @@ func TestOpenPreviewsAreRefused(t *testing.T) {
 			t.Errorf("row %d: got %v", i, p.risks)
 		}
 
-		rollback := planner{request: &request{stack: previewStack, earlier: &revision{}}}
+		rollback := planner{request: &request{stack: previewStack, intent: project.IntentRollback}}
 		rollback.checkOpenPreview("shop", row.production, row.preview)
 		if warns := len(rollback.states) > 0; warns != row.want || len(rollback.risks) > 0 {
 			t.Errorf("row %d: a rollback has %v and %v", i, rollback.states, rollback.risks)

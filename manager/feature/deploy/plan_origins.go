@@ -24,7 +24,7 @@ func (p *planner) setOriginAside(tx store.ReadTx, spec *swarm.ServiceSpec, warni
 	}
 
 	isOwnBuild := runsOwnBuild(spec) || p.hasBuilt(name.Digest)
-	isJudgedByClient := name.ByManager && !p.single
+	isJudgedByClient := name.ByManager && !p.intent.EditsRunningSpecs()
 	if !isOwnBuild && !isJudgedByClient {
 		return warnings
 	}

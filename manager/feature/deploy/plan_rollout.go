@@ -17,8 +17,7 @@ import (
 
 // describeRollout says in one line how running tasks are replaced, and which paths get test requests. It runs after planTasks.
 func (p *planner) describeRollout(context.Context) error {
-	byHand := p.single && p.change == nil
-	if byHand || !p.rec.judgesSite() {
+	if p.intent == project.IntentOneService || !p.rec.judgesSite() {
 		return nil
 	}
 	p.view(func(tx store.ReadTx) {

@@ -67,7 +67,7 @@ func (p *planner) planServices(ctx context.Context) error {
 
 // prunes reports whether a service that the request does not have is removed. A rollback leaves the jobs of its revision as they are.
 func (p *planner) prunes(name string) bool {
-	return p.Prune && (p.earlier == nil || p.earlier.Services[name].Spec == nil)
+	return p.Prune && (p.intent != project.IntentRollback || p.earlier.Services[name].Spec == nil)
 }
 
 func hookOf(spec *swarm.ServiceSpec) string {
@@ -92,10 +92,10 @@ func (p *planner) prepareService(want *project.Service) error {
 		return errkind.Conflict("service %s already exists, and is not part of stack %s: choose another name", name, p.stack)
 	}
 	st := p.rec.include(name)
-	if u := spec.UpdateConfig; u != nil && p.earlier == nil {
+	if u := spec.UpdateConfig; u != nil && p.intent != project.IntentRollback {
 		st.FailureAction = string(u.FailureAction)
 	}
-	if p.single {
+	if p.intent.EditsRunningSpecs() {
 		return nil
 	}
 	p.decidePrivatePorts(spec)
@@ -111,7 +111,7 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 	}
 	svc.DependsOn, svc.AskedLabels = want.DependsOn, revised.AskedLabels
 	svc.NamesReplicas = new(revise.NamesReplicas(&want.Spec))
-	if p.earlier != nil {
+	if p.intent == project.IntentRollback {
 		svc.NamesReplicas = p.earlier.Services[name].NamesReplicas
 	}
 	p.view(func(tx store.ReadTx) {
@@ -142,7 +142,7 @@ func (p *planner) action(tx store.ReadTx, have *store.Service, want service, sen
 	changed := asFields(specChanges(before, after, nil))
 
 	// "service update" may name the deployer's label on purpose.
-	onlySenderDiffers := changed != nil && !p.single && sameApartFromSender(before, after)
+	onlySenderDiffers := changed != nil && !p.intent.EditsRunningSpecs() && sameApartFromSender(before, after)
 	onlyChoiceDiffers := changed != nil && p.sameApartFromChoice(tx, sent, have.Id, before, after)
 	if (onlySenderDiffers || onlyChoiceDiffers) && !deployerLabelMayBlock(tx, have) {
 		changed = nil
@@ -156,10 +156,10 @@ func (p *planner) action(tx store.ReadTx, have *store.Service, want service, sen
 		return project.Update
 	}
 	job := runsWhenWritten(have.Spec)
-	if job && p.RunJobs && hookOf(have.Spec) == "" {
+	if job && p.intent.FollowsDocker() && hookOf(have.Spec) == "" {
 		return project.Run
 	}
-	if (job || servicestatus.IsPaused(have) && !p.single) && servicestatus.Read(tx, have, time.Time{}, time.Now()).Failure != nil {
+	if (job || servicestatus.IsPaused(have) && !p.intent.EditsRunningSpecs()) && servicestatus.Read(tx, have, time.Time{}, time.Now()).Failure != nil {
 		return project.Run // its cause may be gone, as with an image that was pushed since
 	}
 	return ""
@@ -183,7 +183,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 		ignoreImageCheck(spec, have)
 	}
 	letDataOnlyEnd(spec, have)
-	if have == nil && p.earlier == nil {
+	if have == nil && p.intent != project.IntentRollback {
 		markForStableHostnames(spec)
 	}
 	eachData(spec, func(kind, name string, id *string) {
@@ -208,7 +208,7 @@ func asHook(spec *swarm.ServiceSpec) {
 
 // check returns the service as package control would store it.
 func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth string, have *store.Service) (svc service, _ error) {
-	if p.earlier != nil {
+	if p.intent == project.IntentRollback {
 		ctx = check.Restoring(ctx)
 	}
 

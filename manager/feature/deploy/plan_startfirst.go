@@ -24,10 +24,10 @@ import (
 // slotField is what a template asks for to give each replica an identity, which two tasks must not have at once.
 var slotField = []byte(".Task.Slot")
 
-// leavesOrderOpen reports whether the planner chooses the order of a service. Stored specs have theirs, and "stack deploy", which alone
-// sets RunJobs, keeps what its client has sent.
+// leavesOrderOpen reports whether the planner chooses the order of a service. Stored specs have theirs, and "stack deploy"
+// keeps what its client has sent.
 func (p *planner) leavesOrderOpen(want project.Service) bool {
-	isFromFile := !p.single && p.earlier == nil && !p.RunJobs && project.ReadAsCompose(want.Spec.Labels)
+	isFromFile := p.intent == project.IntentDeploy && project.ReadAsCompose(want.Spec.Labels)
 	return isFromFile && (want.Spec.UpdateConfig == nil || want.Spec.UpdateConfig.Order == "")
 }
 

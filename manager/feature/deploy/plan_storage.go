@@ -17,7 +17,7 @@ import (
 // recordStorage makes the anonymous volumes and the writable folders of a project volumes of its stack. The rest of the plan sees the
 // records, and the deploy stores them even if it changes nothing else.
 func (p *planner) recordStorage(ctx context.Context) error {
-	if p.single || p.earlier != nil || p.change != nil { // Stored specs do not say what belongs to the project.
+	if !p.intent.BringsFiles() { // Stored specs do not say what belongs to the project.
 		return nil
 	}
 	var specs []*swarm.ServiceSpec

@@ -19,7 +19,7 @@ import (
 
 // groupVolumes returns the services of the project with their volume groups.
 func (p *planner) groupVolumes() []project.Service {
-	if p.single || p.earlier != nil { // stored specs have theirs
+	if !p.intent.BringsFiles() { // stored specs have theirs
 		return p.Services
 	}
 	services, others := slices.Clone(p.Services), maps.Clone(p.before.Services)
@@ -68,7 +68,7 @@ func (p *planner) planVolumes(context.Context) error {
 		p.plan.Volumes = append(outlook.Planned(), csi.Planned(tx, services)...)
 		p.omitFoldersForFiles(tx)
 		_, isPreview := previewstate.Get(tx, p.stack) // Its data is meant to be thrown away.
-		if !p.single && !isPreview {
+		if !p.intent.EditsRunningSpecs() && !isPreview {
 			p.warn(backups.Annotate(tx, p.stack, p.plan.Volumes)...)
 		}
 	})

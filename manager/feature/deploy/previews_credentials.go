@@ -34,7 +34,7 @@ func (p *planner) checkPreviewCredentials(context.Context) error {
 	})
 	// A deploy that changes nothing runs no hook, and gives the preview nothing that it does not have.
 	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *step) bool { return st.Action != "" })
-	isDryRun := p.single && p.rec.Source != project.FromEnv // of a "service update", which is not refused either
+	isDryRun := p.intent == project.IntentOneService // "service update" is not refused either
 	refused, shared := map[string][]string{}, map[string]bool{}
 	for _, leak := range found {
 		switch {

@@ -65,7 +65,7 @@ func (p *planner) findPromotedRelease(tx store.ReadTx) (goodRevision, error) {
 	switch {
 	case stack == p.stack:
 		return goodRevision{}, errkind.Invalid("stack %s cannot take its own images: name another stack", stack)
-	case !p.isGated:
+	case !p.isGated():
 		return goodRevision{}, errkind.Invalid("a preview runs the code of its branch, and takes no images from another stack")
 	}
 

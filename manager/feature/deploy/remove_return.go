@@ -147,7 +147,7 @@ func (p *planner) bringBackData(ctx context.Context) (map[string]data, error) {
 // recordReturn gives a stack that a rollback brings back the record that its deploy had stored. Without it, a database on an anonymous
 // volume would not wait for its node, and start empty on another.
 func (p *planner) recordReturn(ctx context.Context) error {
-	if p.earlier == nil || len(p.before.Services) > 0 {
+	if p.intent != project.IntentRollback || len(p.before.Services) > 0 {
 		return nil
 	}
 	return p.write(ctx, func(tx store.WriteTx) error {

@@ -34,8 +34,7 @@ func (r *record) intent() revise.Intent {
 func (p *planner) reviseServices(ctx context.Context, services []project.Service) ([]revise.Revised, error) {
 	var wanted []revise.Wanted
 	for i := range services {
-		// Only "stack deploy" and "service update" set RunJobs.
-		want := revise.Wanted{Spec: &services[i].Spec, DockerDefaults: p.RunJobs, Settings: revise.Settings{}}
+		want := revise.Wanted{Spec: &services[i].Spec, DockerDefaults: p.intent.FollowsDocker(), Settings: revise.Settings{}}
 		maps.Copy(want.Settings, p.settings.Services[want.Spec.Name])
 		wanted = append(wanted, want)
 	}
@@ -67,7 +66,7 @@ func (p *planner) reviseServices(ctx context.Context, services []project.Service
 func (p *planner) revise(wanted []revise.Wanted) (result revise.Result) {
 	p.view(func(tx store.ReadTx) {
 		change := changeOf(tx, p.stack, revise.ByHand, revise.Planning)
-		if !p.single {
+		if !p.intent.EditsRunningSpecs() {
 			change.Intent = p.rec.intent()
 			change.FormerPolicies = strandedPolicies(tx, p.stack)
 			p.rec.Policies = foundPolicies(tx, p.stack)

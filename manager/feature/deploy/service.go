@@ -28,8 +28,8 @@ func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.
 		return project.Plan{}, errkind.Invalid("service %s cannot be renamed", svc.Name)
 	}
 	return s.showPlan(ctx, r, &request{
-		Project: project.Project{Services: []project.Service{{Spec: spec}}, RunJobs: true},
-		stack:   svc.Spec.Labels[api.StackLabel], author: r.Author, verified: r.Query[project.QueryVerified], single: true,
+		Project: project.Project{Services: []project.Service{{Spec: spec}}}, intent: project.IntentOneService,
+		stack: svc.Spec.Labels[api.StackLabel], author: r.Author, verified: r.Query[project.QueryVerified],
 	})
 }
 

@@ -61,17 +61,17 @@ func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
 	doc := appvars.Stacks.Get(tx, p.stack)
 	tx.Add(appvars.Stacks.Expect(p.stack, doc.Version))
 	// The files in force are about to be replaced, and what they say of the variables must outlast them.
-	if scopes := appvars.ScopesOf(tx, p.stack); p.change == nil && !maps.Equal(scopes, doc.Value.Own.Scopes) {
+	if scopes := appvars.ScopesOf(tx, p.stack); p.intent != project.IntentVariables && !maps.Equal(scopes, doc.Value.Own.Scopes) {
 		doc.Value.Own.Scopes = scopes
 		tx.Add(appvars.Stacks.Put(p.stack, doc.Value))
 	}
 	switch {
-	case p.change != nil:
+	case p.intent == project.IntentVariables:
 		stored := doc.Value
 		stored.Undo, stored.UndoOf = stored.Own, rec.ID
 		stored.Own = p.change.applyTo(stored.Own, rec.Revision)
 		tx.Add(appvars.Stacks.Put(p.stack, stored))
-	case p.earlier != nil:
+	case p.intent == project.IntentRollback:
 		if source := appvars.SourceAt(tx, p.stack, p.returnsTo.Revision); source.Deploy != "" {
 			// A revision of an older client does not say which files were named, so the stack keeps those that it remembers.
 			if source.Inputs.Project == "" {

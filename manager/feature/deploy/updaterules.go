@@ -21,15 +21,15 @@ type updateRules struct {
 
 // planUpdateRules returns the rules for a service of the project, given its spec as it will be stored.
 func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *swarm.ServiceSpec) updateRules {
-	if !hasStartFirst(spec) || p.earlier != nil {
+	if !hasStartFirst(spec) || p.intent == project.IntentRollback {
 		return updateRules{}
 	}
-	// A canary keeps all old tasks by itself. Only "stack deploy" sets RunJobs, and that command keeps Docker's pace.
+	// A canary keeps all old tasks by itself. Docker's commands keep Docker's pace.
 	canary, _ := rollout.Parse(spec.Labels) // control has checked them
-	rules := updateRules{KeepsFallback: canary == nil && !p.RunJobs && (!p.single || p.change != nil)}
+	rules := updateRules{KeepsFallback: canary == nil && !p.intent.FollowsDocker()}
 
 	rules.OptionalOverlap = p.leavesOrderOpen(want)
-	if have := tx.ServiceByName(spec.Name); p.single && have != nil && hasStartFirst(have.Spec) {
+	if have := tx.ServiceByName(spec.Name); p.intent.EditsRunningSpecs() && have != nil && hasStartFirst(have.Spec) {
 		// A stored spec cannot tell who has chosen its order.
 		rules.OptionalOverlap = updatestate.Read(tx, have.Id).OptionalOverlap
 	}
@@ -39,7 +39,7 @@ func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *s
 
 // namesStopFirst returns the value of service.NamesStopFirst. Only a file can tell: all other requests are made of stored specs.
 func (p *planner) namesStopFirst(want project.Service) *bool {
-	if p.single || p.earlier != nil {
+	if !p.intent.BringsFiles() {
 		return nil
 	}
 	config := want.Spec.UpdateConfig

@@ -23,7 +23,10 @@ import (
 
 // request returns the deploy of a change. It has the services as they run, so it undoes nothing that was done by hand.
 func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []variables.Effect) *request {
-	req := &request{Project: project.Project{Options: c.Options}, stack: c.stack, author: c.author, claimedBy: c.claimedBy, change: c, single: true}
+	req := &request{
+		Project: project.Project{Options: c.Options}, intent: project.IntentVariables,
+		stack: c.stack, author: c.author, claimedBy: c.claimedBy, change: c,
+	}
 	deployed := lastDeployed(tx, c.stack)
 	for _, name := range keys(app.Services) {
 		spec, ofFile := app.Services[name], deployed.Services[name]
@@ -75,12 +78,12 @@ func (p *planner) planVariables(context.Context) (err error) {
 		set := appvars.InForce(tx, p.stack)
 		p.variablesVersion = set.Version
 		switch {
-		case p.change != nil:
+		case p.intent == project.IntentVariables:
 			p.rec.Source = project.FromEnv
 			if p.change.version != set.Version || p.change.stackWas != digest(p.before) {
 				err = errChanged(p.stack)
 			}
-		case p.earlier != nil:
+		case p.intent == project.IntentRollback:
 			p.warnOfLastChange(tx)
 			p.tell(p.returnsTo.warnings)
 			if p.returnsTo.variablesVersion != set.Version {
@@ -92,7 +95,7 @@ func (p *planner) planVariables(context.Context) (err error) {
 				p.imposeRecipients(tx, set)
 				p.keepHeldVariables(tx, set)
 			}
-		case !p.single && len(set.Variables) > 0:
+		case p.intent.BringsFiles() && len(set.Variables) > 0:
 			p.imposeVariables(tx, set)
 			p.keepHeldVariables(tx, set)
 		}
@@ -200,7 +203,7 @@ func (p *planner) warnOfLastChange(tx store.ReadTx) {
 
 // pinChangedData gives services the new versions of the secrets and configs that a change of variables feeds, and of no others.
 func (p *planner) pinChangedData(context.Context) error {
-	if p.change == nil {
+	if p.intent != project.IntentVariables {
 		return nil
 	}
 	p.view(func(tx store.ReadTx) {
@@ -219,7 +222,7 @@ func (p *planner) pinChangedData(context.Context) error {
 
 // keepWhatFilesSaid completes the revision of a change of variables with what only the stack's files knew.
 func (p *planner) keepWhatFilesSaid(context.Context) error {
-	if p.change == nil {
+	if p.intent != project.IntentVariables {
 		return nil
 	}
 	p.view(func(tx store.ReadTx) {

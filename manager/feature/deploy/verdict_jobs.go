@@ -28,7 +28,7 @@ func (r revision) isBackgroundJob(name string) bool {
 
 // leaveBackgroundJobs takes back the retry of failed background jobs where it would fail another change, and names the unfinished ones.
 func (p *planner) leaveBackgroundJobs(tx store.ReadTx) {
-	if p.RunJobs {
+	if p.intent.FollowsDocker() {
 		return
 	}
 
