@@ -9,6 +9,8 @@ import (
 
 // Risk is a change by which a plan abandons or endangers something. The managers refuse the plan unless its Name is allowed.
 type Risk struct {
+	// Code is empty from a client of 0.16.0.
+	Code RiskCode `json:",omitempty"`
 	// Name is the very thing at stake, such as a volume or a host. So a flag that is left in a pipeline allows nothing else.
 	Name string
 	// Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
@@ -17,7 +19,7 @@ type Risk struct {
 
 // Refusal returns the notice of a plan that does not allow the risk.
 func (r Risk) Refusal() PlanNotice {
-	return PlanNotice{Severity: Warns, Text: r.Cause + ". " + r.Fix, Refuses: true, Allow: r.Name}
+	return PlanNotice{Severity: Warns, Text: r.Cause + ". " + r.Fix, Refuses: true, Allow: r.Name, Code: r.Code}
 }
 
 // AllowQuery is repeated for each name that a plan or a deploy allows. Unlike a new field of the body, every daemon passes a query on.

@@ -26,6 +26,8 @@ type PlanNotice struct {
 	Refuses bool `json:",omitempty"`
 	// Allow is the name that lifts the refusal, if it can be lifted: see Risk.
 	Allow string `json:",omitempty"`
+	// Code names the rule behind such a refusal.
+	Code RiskCode `json:",omitempty"`
 	// AboutData marks a notice about volumes, bound paths or backups.
 	AboutData bool `json:",omitempty"`
 	// Routine marks a notice about a state that the stack's last deploy has reported already. People are shown it only if they ask.

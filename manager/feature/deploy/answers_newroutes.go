@@ -134,7 +134,7 @@ func (p *planner) planRouteRetests(context.Context) error {
 
 	p.rec.Retests = p.earlier.withTestedRoutes(tested.NewRoutes.Failing)
 	for _, name := range p.rec.Retests {
-		p.event(project.Warns, "revision %d had failed, because no route of %s worked. "+
+		p.Event(project.Warns, "revision %d had failed, because no route of %s worked. "+
 			"If none works now, this rollback stays in place and exits with 1", tested.Revision, name)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
 	"skein/manager/store"
+	"skein/manager/store/previewstate"
 )
 
 type server struct {
@@ -86,7 +87,10 @@ func (s *server) checkStack(_ context.Context, r feature.Request, c project.Chec
 	}
 
 	err := s.Store.View(func(tx store.ReadTx) {
-		refused.Risks = envFileRisks(tx, r.Ref, capture(tx, r.Ref), userOf(tx, r.Author), c.NewEnvFiles)
+		change := &Change{Intent: project.IntentDeploy, Stack: r.Ref, User: userOf(tx, r.Author), Cluster: tx, Before: capture(tx, r.Ref)}
+		_, change.IsPreview = previewstate.Get(tx, r.Ref)
+		change.Client.NewEnvFiles = c.NewEnvFiles
+		refused.Risks = Find(change, BeforePlan)
 	})
 	return refused, err
 }

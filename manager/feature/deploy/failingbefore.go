@@ -52,7 +52,7 @@ func (p *planner) warnOfFailingServices(context.Context) error {
 		for _, name := range keys(p.before.Services) {
 			stays := slices.ContainsFunc(p.Services, func(s project.Service) bool { return s.Spec.Name == name })
 			if stays && failsInFallback(tx, realService(tx, name), fallback, time.Now()) {
-				p.event(project.Warns, `service %s is already failing. If it still fails, this deploy ends as failed, `+
+				p.Event(project.Warns, `service %s is already failing. If it still fails, this deploy ends as failed, `+
 					`but is not rolled back for it. See "skein why %[1]s"`, name)
 			}
 		}

@@ -1,35 +1,35 @@
+// This file takes a plan through the gate. The rules are those of package review.
+
 package deploy
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"skein/manager/api/project"
 	"skein/manager/store"
-	"skein/runtime/shellquote"
 )
-
-// The gate refuses a plan that would abandon or endanger data, unless the request allows each thing at stake by its name. The files
-// gate_*.go have the rules. Each compares the stack before and after, so a bad state that a deploy leaves as it is never stops one.
 
 // isGated reports whether the plan deploys a stack's own files. Rollbacks, changes of variables, updates of one service and previews
 // pass the gate.
 func (p *planner) isGated() bool { return p.intent.BringsFiles() && !p.isPreview }
 
-// addRisk notes what this deploy newly puts at stake.
-func (p *planner) addRisk(risks ...project.Risk) {
-	if p.isGated() {
-		p.risks = append(p.risks, risks...)
+// asChange returns the plan as far as it is made.
+func (p *planner) asChange(tx store.ReadTx) *Change {
+	return &Change{
+		Intent: p.intent, IsPreview: p.isPreview, Stack: p.stack, User: userOf(tx, p.author),
+		Project: &p.Project, Client: p.review, Cluster: tx,
+		Former: p.former(tx), Before: p.before, Target: p.target, Steps: p.rec.Steps, Plan: &p.plan,
+		Facts: p.facts,
 	}
 }
 
-func (p *planner) namesAtStake() (names []string) {
-	for _, risk := range p.risks {
-		names = withName(names, risk.Name)
+// remark returns the part of a plan that adds the notices of a remark.
+func (p *planner) remark(remark func(*Change, Reader)) func(context.Context) error {
+	return func(context.Context) error {
+		p.view(func(tx store.ReadTx) { remark(p.asChange(tx), p) })
+		return nil
 	}
-	return names
 }
 
 // noticesForAuthor completes a plan with the gate's verdict, and with what it means for other stacks. These notices depend on who asks.
@@ -39,7 +39,7 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 		return nil, nil
 	}
 
-	uncounted, err := s.checkBackupSettings(ctx, p)
+	uncounted, err := s.gatherBackupFacts(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -47,48 +47,42 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 		notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, AboutData: true})
 	}
 
-	ofPaths, err := s.pathRisks(ctx, p)
-	if err != nil {
+	if err := s.gatherPathFacts(ctx, p); err != nil {
 		return nil, err
 	}
-	p.addRisk(ofPaths...)
 
 	err = p.cluster.View(func(tx store.ReadTx) {
-		if len(p.plan.Changes) > 0 {
-			change := p.asSeenByNeighbours(tx)
-			p.addRisk(p.unknownVolumeRisks(tx, change.user)...)
-			p.addRisk(p.sharedDataRisks(tx, change)...)
-			notices = append(notices, change.notices(tx)...)
-		}
-		// Production may run staging's last good images already. A promotion that passed would report a failed commit as live.
-		p.addRisk(p.failedReleaseRisks(tx)...)
-		// Even a plan without changes counts here, since later deploys repeat its env files.
-		p.addRisk(envFileRisks(tx, p.stack, p.before, userOf(tx, p.author), p.review.NewEnvFiles)...)
-		p.addRisk(p.review.Risks...)
-		notices = append(p.judgeRisks(), notices...)
+		change := p.asChange(tx)
+		p.risks = Find(change, BeforePlan, BeforeBuilds, AfterPlan)
+		notices = slices.Concat(Judge(p.risks, p.review.Allow, p.knowsGate), notices, change.NeighbourNotices())
 	})
 	p.hideInNotices(notices)
 	return notices, err
 }
 
-// judgeRisks returns a refusal for each risk, or a plain fact if it is allowed.
-func (p *planner) judgeRisks() (notices []project.PlanNotice) {
-	slices.SortFunc(p.risks, func(a, b project.Risk) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Cause, b.Cause)) })
-
-	for _, risk := range slices.Compact(p.risks) {
-		if slices.Contains(p.review.Allow, risk.Name) {
-			notices = append(notices, project.PlanNotice{Severity: project.Informs, Text: "allowed: " + risk.Cause})
-			continue
-		}
-
-		refusal := risk.Refusal()
-		if !p.knowsGate {
-			refusal.Text += fmt.Sprintf(". If this is meant, upgrade this client and pass --allow %s. In the API, that is the query %q",
-				shellquote.Word(risk.Name), project.AllowQuery)
-		}
-		notices = append(notices, refusal)
+// planBeforeBuilds returns only those refusals of binds that no placement would avoid. The services need no images for that.
+func (s *server) planBeforeBuilds(ctx context.Context, req *request) (project.Plan, error) {
+	p, err := s.plan(ctx, req)
+	if err != nil {
+		return project.Plan{}, s.hideInRefusal(req, err)
 	}
-	return notices
+	if err := s.gatherPathFacts(ctx, p); err != nil {
+		return project.Plan{}, err
+	}
+
+	draft := project.Plan{Stack: req.stack, Changes: []project.Change{}}
+	err = p.cluster.View(func(tx store.ReadTx) {
+		draft.Notices = Judge(Find(p.asChange(tx), BeforeBuilds), p.review.Allow, p.knowsGate)
+	})
+	p.hideInNotices(draft.Notices)
+	return draft, err
+}
+
+func (p *planner) namesAtStake() (names []string) {
+	for _, risk := range p.risks {
+		names = withName(names, risk.Name)
+	}
+	return names
 }
 
 // former returns the stack that a deploy follows. The data of a removed stack is still there, so its last revision counts.

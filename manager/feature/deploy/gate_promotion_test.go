@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"slices"
 	"testing"
 
 	"skein/manager/api/project"
@@ -57,11 +58,11 @@ func TestAPromotionAfterAFailedDeploy(t *testing.T) {
 				test.then(c)
 
 				promotion := project.Project{Promotion: &project.Promotion{From: test.from}, Source: &project.Source{Files: filesOf(test.text)}}
-				p := planner{request: &request{stack: "live", Project: promotion, review: project.Review{CheckoutCommit: test.checkout}}}
 
 				var got string
 				c.store.View(func(tx store.ReadTx) {
-					for _, risk := range p.failedReleaseRisks(tx) {
+					change := &Change{Stack: "live", Project: &promotion, Client: project.Review{CheckoutCommit: test.checkout}, Cluster: tx}
+					for _, risk := range risksWithCode(project.RiskFailedRelease, change) {
 						got += risk.Name
 					}
 				})
@@ -110,4 +111,9 @@ func TestAPromotionWithoutChangesAfterAFailedDeploy(t *testing.T) {
 			})
 		})
 	}
+}
+
+// risksWithCode runs one rule alone.
+func risksWithCode(code project.RiskCode, change *Change) []project.Risk {
+	return Rules[slices.IndexFunc(Rules, func(rule Rule) bool { return rule.Code == code })].Check(change)
 }

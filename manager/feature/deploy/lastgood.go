@@ -171,7 +171,7 @@ func previousGood(points []returnPoint, current revision) uint64 {
 // warnOfEmptyRollback keeps anybody from taking the success of such a rollback for the return of older code.
 func (p *planner) warnOfEmptyRollback(context.Context) error {
 	if p.intent == project.IntentRollback && len(p.plan.Changes) == 0 {
-		p.event(project.Warns, `this rollback changes nothing, since revision %d differs at most in what rollbacks keep: `+
+		p.Event(project.Warns, `this rollback changes nothing, since revision %d differs at most in what rollbacks keep: `+
 			`to go further back, run "skein rollback %s" after it, or choose a revision with --to`, p.returnsTo.Revision, p.stack)
 	}
 	return nil

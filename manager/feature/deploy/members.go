@@ -39,7 +39,7 @@ func (p *planner) warnOfMissingMembers(context.Context) error {
 			set, _ := orchestrator.MemberSetOf(tx, have, time.Now())
 			for _, m := range set.Members {
 				if hold := set.Holds(m); m.ServiceID == have.Id && hold != nil && hold.Lasts() {
-					p.event(project.Warns, "%s: the healthy members are replaced only once it is back, unless you deploy with --force", hold.Cause())
+					p.Event(project.Warns, "%s: the healthy members are replaced only once it is back, unless you deploy with --force", hold.Cause())
 				}
 			}
 		}

@@ -104,10 +104,23 @@ func shortList(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
 }
 
-// asSeenByNeighbours returns the change that a complete plan makes.
-func (p *planner) asSeenByNeighbours(tx store.ReadTx) stackChange {
-	return stackChange{
-		stack: p.stack, before: p.before, after: p.target,
-		user: userOf(tx, p.author), neighbours: neighboursOf(tx, p.stack),
+// NeighbourNotices says what a complete plan means for the services of other stacks.
+func (c *Change) NeighbourNotices() []project.PlanNotice {
+	if len(c.Plan.Changes) == 0 {
+		return nil
 	}
+	return c.asSeenByNeighbours().notices(c.Cluster)
+}
+
+func (c *Change) asSeenByNeighbours() stackChange {
+	if c.neighbours == nil {
+		c.neighbours = neighboursOf(c.Cluster, c.Stack)
+	}
+	return stackChange{stack: c.Stack, before: c.Before, after: c.Target, user: c.User, neighbours: c.neighbours}
+}
+
+// RemovalNotices is NeighbourNotices for the removal of a stack. The services of the stacks that go with it are no neighbours.
+func RemovalNotices(tx store.ReadTx, stack string, removed revision, removedTogether []string, user *api.User) []project.PlanNotice {
+	neighbours := neighboursOf(tx, append(slices.Clone(removedTogether), stack)...)
+	return stackChange{stack: stack, before: removed, removes: true, user: user, neighbours: neighbours}.notices(tx)
 }

@@ -24,13 +24,11 @@ const (
 )
 
 // order gives the steps their phases and conditions, and sorts them. It returns them in waves, of which each waits only for earlier ones.
-// exposes is told where the order leaves a route open for a while.
-func order(rec *record, before, target revision, exposes func(project.Risk)) (waves [][]*step, _ error) {
+// The gaps are where that order leaves a route open for a while.
+func order(rec *record, before, target revision) (waves [][]*step, gaps []Gap, _ error) {
 	setConditions(rec, before, target)
 	setPhases(rec, target)
-	for _, gap := range handOverGates(rec, before, target) {
-		exposes(gap)
-	}
+	gaps = handOverGates(rec, before, target)
 	left := slices.SortedFunc(slices.Values(rec.Steps), func(a, b *step) int { return cmp.Or(a.Phase-b.Phase, cmp.Compare(a.Name, b.Name)) })
 	placed := map[string]bool{}
 	for len(left) > 0 {
@@ -44,7 +42,7 @@ func order(rec *record, before, target revision, exposes func(project.Risk)) (wa
 			}
 		}
 		if wave == nil {
-			return nil, errkind.Invalid("services wait for each other, by depends_on, as hooks, or to take over a port or a volume: see %.500s", strings.Join(names, ", "))
+			return nil, nil, errkind.Invalid("services wait for each other, by depends_on, as hooks, or to take over a port or a volume: see %.500s", strings.Join(names, ", "))
 		}
 		for _, st := range wave {
 			placed[st.Name] = true
@@ -52,7 +50,7 @@ func order(rec *record, before, target revision, exposes func(project.Risk)) (wa
 		waves, left = append(waves, wave), rest
 	}
 	rec.Steps = slices.Concat(waves...)
-	return waves, nil
+	return waves, gaps, nil
 }
 
 // setConditions has a service wait for those that it depends on, and for those that give up a port or a volume which it takes.

@@ -4,8 +4,6 @@
 package deploy
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -77,52 +75,6 @@ func othersImages(tx store.ReadTx, stack string, source project.Source, user *ap
 		}
 	}
 	return found
-}
-
-// checkBorrowedImages finds a service that would get a build of another copy of the app. In a file without "name", nothing tells the
-// client that "image: shop-web" means what the service web builds.
-func (p *planner) checkBorrowedImages(context.Context) error {
-	if p.Source == nil || len(p.Source.Built) == 0 {
-		return nil
-	}
-
-	var others map[string]stackImages
-	p.view(func(tx store.ReadTx) { others = imagesOfOtherStacks(tx, p.stack) })
-
-	for name, svc := range p.target.Services {
-		image := imageIn(svc)
-		if slices.Contains(p.Source.Built, name) || image == imageIn(p.before.Services[name]) {
-			continue
-		}
-		for _, other := range others {
-			p.checkBorrowedImage(name, image, other)
-		}
-	}
-	return nil
-}
-
-func (p *planner) checkBorrowedImage(service, image string, other stackImages) {
-	repository := project.Repository(image)
-	counterpart := func(name string) string { return other.stack + strings.TrimPrefix(name, p.stack) }
-
-	// Two checkouts can give a project two names. The same service with the same image also marks a copy of the app.
-	isCopy := other.isOfProject(*p.Source) || project.Repository(other.images[counterpart(service)]) == repository
-	if !isCopy || !strings.HasPrefix(image+"@", repository+":latest@") {
-		return
-	}
-
-	for _, builder := range p.Source.Built {
-		key := strings.TrimPrefix(builder, p.stack+"_")
-		isBuiltThere := slices.Contains(other.source.Built, counterpart(builder)) && repository == project.DefaultImage(other.stack, key)
-		isBuiltHere := project.Repository(imageIn(p.target.Services[builder])) == repository
-		if isBuiltThere && !isBuiltHere {
-			p.addRisk(project.Risk{
-				Name:  repository,
-				Cause: fmt.Sprintf("service %s would run %s, which another stack builds, and not the build of %s", service, repository, builder),
-				Fix:   fmt.Sprintf(`Add "name: %s" to the Compose file`, strings.TrimSuffix(repository, "-"+strings.ToLower(key))),
-			})
-		}
-	}
 }
 
 // imageIn returns the image of a revision's service, or "" for the zero value.

@@ -66,15 +66,11 @@ type planner struct {
 	prepare        []*api.Change // of networks, secrets and configs
 	fields         map[string][]project.Field
 	relabelled     map[string]service // as they were sent, if only the deployer's label differs
-	ofProject      map[string]bool    // paths of the nodes that the files bind by a relative path
 	placeholderIDs map[string]string  // by name
-	couldFailOver  []string           // the ids of the services that could before this deploy
 
 	isPreview bool
-	risks     []project.Risk               // see addRisk
-	written   map[string][]volumes.Written // by service, before this deploy
-
-	pathChecks []pathCheck // see pathRisks
+	facts     Facts          // for the gate
+	risks     []project.Risk // that it has found
 
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
@@ -196,16 +192,24 @@ func (p *planner) run(ctx context.Context) error {
 
 	parts := []func(context.Context) error{
 		p.planPromotion,
-		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.setPlaceholdersAside,
+
+		// These read the copy before the plan writes to it.
+		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover,
+
+		p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers,
-		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials, p.checkGlobalConstraints,
-		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.checkLostHosts, p.planTasks, p.checkDevices,
-		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
-		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
-		p.planRouteRetests, p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.describeRollout,
-		p.checkAbandonedData, p.checkSplitVolumes, p.checkWaysAroundRoutes, p.checkPortsAroundRoutes, p.checkUncoveredData, p.checkKeptSwitches,
-		p.checkBorrowedImages,
+		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials,
+
+		// These see the target, and the services and tasks as they still are.
+		p.remark(GlobalConstraints), p.warnOfMissingMembers, p.remark(NetworkMoves), p.noteServing,
+
+		p.planTasks,
+
+		p.warnOfSharedNodes, p.remark(NameClashes), p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
+		p.remark(Sockets), p.remark(Exposures), p.remark(OpenPreviews),
+		p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets, p.planRouteRetests,
+		p.remark(EndedFailover), p.remark(UnreachableTargets), p.remark(DockerRootBinds), p.remark(RunningOneOffs), p.describeRollout,
 	}
 	if err := p.runParts(ctx, parts...); err != nil {
 		return err
@@ -239,10 +243,11 @@ func (p *planner) digest(tx store.ReadTx) string {
 
 // planTasks writes the services to the copy in the order of the deploy, and notes what becomes of their tasks.
 func (p *planner) planTasks(ctx context.Context) error {
-	waves, err := order(p.rec, p.before, p.target, p.refuseExposure)
+	waves, gaps, err := order(p.rec, p.before, p.target)
 	if err != nil {
 		return err
 	}
+	p.facts.Gaps = gaps
 	ids, before := map[string]string{}, map[string]forecast.Tasks{}
 	p.view(func(tx store.ReadTx) {
 		for _, st := range p.rec.Steps {
@@ -263,7 +268,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 
 	for _, wave := range waves {
 		if err := p.simulate(ctx, wave, ids); errors.Is(err, forecast.ErrTooLong) {
-			p.event(project.Warns, "%v", err)
+			p.Event(project.Warns, "%v", err)
 		} else if err != nil {
 			return err
 		}
@@ -283,7 +288,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 				AlreadyUnfit: forecast.AlreadyUnfit(tx, before[st.Name], after),
 			})
 			if stopsEarly(tasks, len(after)) {
-				p.event(project.Warns, "the update of service %s stops at the tasks that do not fit: later ones are not listed", st.Name)
+				p.Event(project.Warns, "the update of service %s stops at the tasks that do not fit: later ones are not listed", st.Name)
 			}
 			if svc, ok := p.target.Services[st.Name]; ok && len(nodes) <= room {
 				svc.Nodes, room = nodes, room-len(nodes)
@@ -296,7 +301,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 		if p.Checked != "" && ids[name] == "" {
 			which = "another stack"
 		}
-		p.event(project.Warns, "%d tasks of %s have a lower priority and end to make room", p.cluster.Preempted[name], which)
+		p.Event(project.Warns, "%d tasks of %s have a lower priority and end to make room", p.cluster.Preempted[name], which)
 	}
 	return nil
 }

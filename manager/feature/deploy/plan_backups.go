@@ -41,7 +41,7 @@ func (p *planner) planBackups(ctx context.Context) error {
 func (p *planner) planStackBackups(tx store.ReadTx) ([]*api.Change, error) {
 	have := backups.StackDefaults.Get(tx, p.stack).Value
 	if p.Backup == nil && have != nil {
-		p.notice(project.Warns, `stack %s keeps its backups, although the file has no "backup" at its top: add the settings to the file, `+
+		p.Notice(project.Warns, `stack %s keeps its backups, although the file has no "backup" at its top: add the settings to the file, `+
 			`or end them with "x-skein: {backup: off}"`, p.stack)
 	}
 	if len(p.Backup) == 0 {

@@ -30,7 +30,7 @@ func (p *planner) planBinds(ctx context.Context) error {
 	if err := checkBinds(p.Binds); err != nil {
 		return err
 	}
-	p.Services, p.ofProject = clone(p.Services), map[string]bool{}
+	p.Services, p.facts.OfProject = clone(p.Services), map[string]bool{}
 	if err := p.settlePaths(); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (p *planner) planBinds(ctx context.Context) error {
 	p.knownFiles = p.files()
 	carried, seeded := deployedFiles(p.knownFiles, p.before)
 	for _, b := range p.Binds {
-		p.ofProject[b.Source] = p.ofProject[b.Source] || b.Relative
+		p.facts.OfProject[b.Source] = p.facts.OfProject[b.Source] || b.Relative
 		p.checkReleaseFolder(b)
 		if err := p.planBind(ctx, b, carried, seeded[b.Path], formerBind(p.Services, b, p.past)); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	switch {
 	case b.HasFiles() && !taken:
 		if b.Decided == "" && mayWrite(p.Services, b) {
-			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set `+sharedSetting(project.BindNode)+copyFileFirst)
+			p.NoticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set `+sharedSetting(project.BindNode)+copyFileFirst)
 		}
 		return p.carry(ctx, b)
 	case b.HasFiles() && b.Decided == project.BindFiles:

@@ -5,7 +5,6 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 
@@ -86,26 +85,11 @@ func (p *planner) planLateReadOnly(ctx context.Context, b project.Bind) error {
 		return nil
 	}
 
-	p.pathChecks = append(p.pathChecks, pathCheck{
-		source:      b.Source,
-		formerNodes: p.nodesThatHad(b.Source),
-		needsProof:  true,
-		isAtRisk: func(node nodePaths) (bool, error) {
-			there, err := node.inspect(b.Source, local.Samples)
-			return there.GetHasFiles() && !there.GetHasSamples(), err
-		},
-		risk: func(nodes string) project.Risk {
-			return project.Risk{
-				Name:  b.Path,
-				Cause: fmt.Sprintf("%s would be uploaded, which hides from tasks what is in %s on %s", b.Path, b.Source, nodes),
-				Fix:   "To upload it, set " + bindSetting(b, project.BindFiles) + ". To keep the node's files, set " + bindSetting(b, project.BindNode),
-			}
-		},
-	})
+	p.askNodes(HidingUpload(b, local, p.nodesThatHad(b.Source)))
 
-	// checkAbandonedData would take a path without a report for data. The nodes' answer is more exact.
-	for service, written := range p.written {
-		p.written[service] = slices.DeleteFunc(written, func(data volumes.Written) bool { return data.IsHostPath() && data.Name() == b.Source })
+	// The rule on replaced storage would take a path without a report for data. The nodes' answer is more exact.
+	for service, written := range p.facts.Written {
+		p.facts.Written[service] = slices.DeleteFunc(written, func(data volumes.Written) bool { return data.IsHostPath() && data.Name() == b.Source })
 	}
 	return p.carry(ctx, b)
 }

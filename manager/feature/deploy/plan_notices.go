@@ -19,18 +19,18 @@ type stateNotice struct {
 	subjects []string
 }
 
-// notice describes a state that the deploy leaves behind. A plan shows the gravest first, and each text once.
-func (p *planner) notice(severity project.Severity, format string, args ...any) {
+// Notice implements Reader.
+func (p *planner) Notice(severity project.Severity, format string, args ...any) {
 	p.states = append(p.states, stateNotice{PlanNotice: project.PlanNotice{Severity: severity, Text: fmt.Sprintf(format, args...)}})
 }
 
-// event describes what happens in this very deploy. It is news even if the last deploy has said the same.
-func (p *planner) event(severity project.Severity, format string, args ...any) {
+// Event implements Reader.
+func (p *planner) Event(severity project.Severity, format string, args ...any) {
 	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: severity, Text: fmt.Sprintf(format, args...)})
 }
 
-// noticeAbout is notice for "SUBJECT: TEXT". Subjects with the same text share a line.
-func (p *planner) noticeAbout(severity project.Severity, subject, text string) {
+// NoticeAbout implements Reader.
+func (p *planner) NoticeAbout(severity project.Severity, subject, text string) {
 	notice := project.PlanNotice{Severity: severity, Text: text}
 	i := slices.IndexFunc(p.states, func(s stateNotice) bool { return s.PlanNotice == notice && len(s.subjects) > 0 })
 	if i < 0 {
@@ -40,9 +40,14 @@ func (p *planner) noticeAbout(severity project.Severity, subject, text string) {
 	}
 }
 
+// Refuse implements Reader.
+func (p *planner) Refuse(text string) {
+	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Warns, Text: text, Refuses: true})
+}
+
 func (p *planner) warn(warnings ...string) {
 	for _, text := range warnings {
-		p.notice(project.Warns, "%s", text)
+		p.Notice(project.Warns, "%s", text)
 	}
 }
 

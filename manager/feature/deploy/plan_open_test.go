@@ -1,11 +1,9 @@
 package deploy
 
 import (
-	"slices"
 	"testing"
 
 	"skein/manager/api/project"
-	"skein/manager/api/protection"
 )
 
 const closedSite = "web:a routes.0=a.test routes.0.allow=::1"
@@ -48,34 +46,6 @@ func TestNewWaysToProtectedPages(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-func TestOpenPreviewsAreRefused(t *testing.T) {
-	closed, open := map[string]string{"allow": "::1"}, map[string]string{}
-	site := func(service string, options map[string]string) protection.Routes {
-		return protection.Routes{{Address: protection.Address{Host: service + ".test", Path: "/"}, Service: service, Options: options}}
-	}
-	for i, row := range []struct {
-		production, preview protection.Routes
-		want                bool
-	}{
-		{site("shop_web", closed), site("shop--pr_web", open), true},
-		{site("shop_web", closed), site("shop--pr_web", closed), false},
-		{site("shop_web", closed), site("shop--pr_api", open), false},
-		{site("shop_web", open), site("shop--pr_web", open), false},
-	} {
-		p := planner{request: &request{stack: previewStack}}
-		p.checkOpenPreview("shop", row.production, row.preview)
-		if refuses := slices.Equal(p.namesAtStake(), []string{"shop_web.test"}); refuses != row.want {
-			t.Errorf("row %d: got %v", i, p.risks)
-		}
-
-		rollback := planner{request: &request{stack: previewStack, intent: project.IntentRollback}}
-		rollback.checkOpenPreview("shop", row.production, row.preview)
-		if warns := len(rollback.states) > 0; warns != row.want || len(rollback.risks) > 0 {
-			t.Errorf("row %d: a rollback has %v and %v", i, rollback.states, rollback.risks)
-		}
 	}
 }
 

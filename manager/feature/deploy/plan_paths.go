@@ -83,7 +83,7 @@ func (p *planner) settlePaths() error {
 				b.Path, onNodes, p.author, b.Source)
 		}
 		if !isWholeProject(b) && !p.before.bindsPath(onNodes) {
-			p.noticeAbout(project.Informs, b.Path, fmt.Sprintf("is the path %s of the nodes, where the stack has its data: write %s to use that instead", onNodes, b.Source))
+			p.NoticeAbout(project.Informs, b.Path, fmt.Sprintf("is the path %s of the nodes, where the stack has its data: write %s to use that instead", onNodes, b.Source))
 		}
 	}
 

@@ -119,6 +119,6 @@ func (p *planner) noteMovesToHostMode(old, spec *swarm.ServiceSpec) {
 		return
 	}
 
-	p.event(project.Informs, "%s: moving %s to mode: host closes it on each node until a new task runs there",
+	p.Event(project.Informs, "%s: moving %s to mode: host closes it on each node until a new task runs there",
 		spec.Name, strings.Join(checkup.Few(moved), ", "))
 }

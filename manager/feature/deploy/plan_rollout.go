@@ -73,7 +73,7 @@ func (p *planner) describeOrder(tx store.ReadTx, svc *store.Service, c project.C
 
 // testedPaths leaves out the routes that the deploy adds: only one that answered before is asked again.
 func (p *planner) testedPaths(tx store.ReadTx) (paths []string) {
-	change := p.finishedChange()
+	change := finishedChange(p.stack, p.rec.Steps)
 	existed := map[string]bool{}
 	for _, svc := range p.before.Services {
 		for _, r := range route.OfSpec(svc.Spec) {

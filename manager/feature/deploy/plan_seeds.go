@@ -116,7 +116,7 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 		if b.HasFiles() {
 			why = "it was a writable folder, which may hold data"
 		}
-		p.noticeAbout(project.Warns, b.Path, "not uploaded, so tasks get the folder as it is on their node: "+why+". "+howToDecide(b))
+		p.NoticeAbout(project.Warns, b.Path, "not uploaded, so tasks get the folder as it is on their node: "+why+". "+howToDecide(b))
 	}
 	if !slices.ContainsFunc(secrets, func(name string) bool { return deployed[name].id == "" }) {
 		return
@@ -124,7 +124,7 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 
 	wasSeeded := slices.ContainsFunc(keys(deployed), func(name string) bool { return deployed[name].bind == b.Path })
 	if !wasSeeded {
-		p.noticeAbout(project.Informs, b.Path, "the files that git tracks are copied to the node, but never over one that was changed there: the log of that node's daemon names those. Add :ro if no task writes there")
+		p.NoticeAbout(project.Informs, b.Path, "the files that git tracks are copied to the node, but never over one that was changed there: the log of that node's daemon names those. Add :ro if no task writes there")
 		p.warnOfUntracked(b)
 	}
 }
@@ -143,7 +143,7 @@ func (p *planner) warnOfUntracked(b project.Bind) {
 	if binds := p.bindsForUntracked(b); len(binds) > 0 {
 		text += ". To send a configuration file without git, add its bind to each service that reads it: " + strings.Join(binds, ", ")
 	}
-	p.noticeAbout(project.Warns, b.Path+" ("+strings.Join(b.Untracked, " ")+")", text)
+	p.NoticeAbout(project.Warns, b.Path+" ("+strings.Join(b.Untracked, " ")+")", text)
 }
 
 // bindsForUntracked returns the binds that upload the untracked files of a writable folder.

@@ -59,7 +59,7 @@ func (p *planner) writableFolders() (paths []string) {
 
 // isInProject reports whether a bound path of the nodes is in the project's directory. Clients also list some that are not, such as ../shared.
 func (p *planner) isInProject(path string) bool {
-	_, isListed := p.ofProject[path]
+	_, isListed := p.facts.OfProject[path]
 	return isListed && !slices.ContainsFunc(p.Binds, func(b project.Bind) bool {
 		return b.Source == path && isOutsideProject(b.Path)
 	})

@@ -14,9 +14,9 @@ func TestWhichBindsAreProjectFolders(t *testing.T) {
 	s.Spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{}
 	binds("/app/data:/data", "/app/data/:/again", "/app/conf:/conf:ro", "/shared:/shared", "/srv/media:/media")(&s)
 	above := project.Bind{Path: "../shared", Source: "/shared", Relative: true}
-	p := &planner{request: &request{Project: bound(s, found("/app/data"), found("/app/conf"), found("/app/unbound"), above)}, ofProject: map[string]bool{}}
+	p := &planner{request: &request{Project: bound(s, found("/app/data"), found("/app/conf"), found("/app/unbound"), above)}, facts: Facts{OfProject: map[string]bool{}}}
 	for _, b := range p.Binds {
-		p.ofProject[b.Source] = b.Relative
+		p.facts.OfProject[b.Source] = b.Relative
 	}
 	if got := p.writableFolders(); !slices.Equal(got, []string{"/app/data"}) {
 		t.Errorf("got %v", got)

@@ -38,7 +38,7 @@ func (p *planner) groupVolumes() []project.Service {
 		}
 	}
 	p.view(func(tx store.ReadTx) {
-		if warnings := assignVolumeGroups(tx, specs, p.ofProject); len(tx.Nodes()) > 1 {
+		if warnings := assignVolumeGroups(tx, specs, p.facts.OfProject); len(tx.Nodes()) > 1 {
 			p.warn(warnings...)
 		}
 	})

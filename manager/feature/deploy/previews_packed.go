@@ -80,7 +80,7 @@ func (p *planner) noteUnsearched(m mount.Mount, cause error) {
 		return
 	}
 
-	p.noticeAbout(project.Informs, inProject, "not searched for production's credentials yet: the deploy does that after the upload")
+	p.NoticeAbout(project.Informs, inProject, "not searched for production's credentials yet: the deploy does that after the upload")
 	p.unsearched = errkind.Conflict("preview %s was not deployed, because %s could not be searched for production's credentials: %v. Deploy again from the project's folder",
 		p.stack, inProject, cause)
 }

@@ -42,11 +42,9 @@ func (p *planner) planPromotion(ctx context.Context) (err error) {
 	if err := p.takeBuilds(from); err != nil {
 		return err
 	}
-	p.addRisk(p.promotionRisks(from, deployed)...)
+	p.facts.Release = &Release{ID: from.ID, Stack: from.Stack, Source: from.source, Builds: p.promoted, Deployed: deployed, LastPromoted: lastPromoted}
 
 	if p.Source != nil {
-		p.addRisk(p.otherProjectRisks(from, deployed, lastPromoted)...)
-
 		source := *p.Source
 		source.Builds = p.promoted
 		source.ImagesFrom = from.ID
@@ -152,67 +150,4 @@ func haveDifferentFiles(a, b project.Source) bool {
 		}
 	}
 	return false
-}
-
-// otherProjectRisks finds the images of another app. lastPromoted is the source of the images that this stack runs, if they are from
-// the same stack as the release.
-func (p *planner) otherProjectRisks(from goodRevision, deployed, lastPromoted project.Source) []project.Risk {
-	ours, theirs := p.Source.Inputs.Project, from.source.Inputs.Project
-	wasAllowed := ours == deployed.Inputs.Project && theirs == lastPromoted.Inputs.Project
-	if ours == theirs || wasAllowed {
-		return nil
-	}
-
-	return []project.Risk{{
-		Name:  from.Stack,
-		Cause: fmt.Sprintf("these files are of the Compose project %q, and stack %s would run the images of the project %q", ours, p.stack, theirs),
-		Fix:   "Check the name after --images-from",
-	}}
-}
-
-// promotionRisks compares the builds that the files ask for with those of the release. deployed is this stack's source in force.
-func (p *planner) promotionRisks(from goodRevision, deployed project.Source) (risks []project.Risk) {
-	for _, key := range keys(p.promoted) {
-		build, running := p.promoted[key], deployed.Builds[key]
-		isUnchanged := build.Image.Digest == running.Image.Digest && build.Asked == running.Asked
-		if isUnchanged {
-			continue
-		}
-
-		service := p.stack + "_" + key
-		for _, difference := range differingInputs(service, p.Promotion.Builds[key].Inputs, build.Inputs) {
-			risks = append(risks, project.Risk{
-				Name:  difference.name,
-				Cause: fmt.Sprintf("service %s would run an image that %s has built with %s", service, from.ID, difference.text),
-				Fix:   "Make it the same in both stacks, or deploy without --images-from",
-			})
-		}
-	}
-	return risks
-}
-
-// inputDifference never has a value of an argument.
-type inputDifference struct {
-	name string // for --allow
-	text string
-}
-
-func differingInputs(service string, asked, built project.BuildInputs) (differences []inputDifference) {
-	for _, name := range keys(asked.Args, built.Args) {
-		ours, theirs := asked.Args[name], built.Args[name]
-		differsOnlyInShell := theirs.Rest != "" && ours.Rest == theirs.Rest
-		if ours.Digest != theirs.Digest && !differsOnlyInShell {
-			differences = append(differences, inputDifference{name, "another value of the build argument " + name})
-		}
-	}
-
-	if asked.Target != built.Target {
-		text := fmt.Sprintf("the target %q instead of %q", built.Target, asked.Target)
-		differences = append(differences, inputDifference{service + ".target", text})
-	}
-	if !slices.Equal(asked.Platforms, built.Platforms) {
-		text := fmt.Sprintf("the platforms [%s] instead of [%s]", strings.Join(built.Platforms, ", "), strings.Join(asked.Platforms, ", "))
-		differences = append(differences, inputDifference{service + ".platforms", text})
-	}
-	return differences
 }

@@ -198,8 +198,9 @@ func TestPromotingTheImagesOfAnotherProject(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			p := planner{request: &request{Project: project.Project{Source: new(of(test.ours))}}}
-			risks := p.otherProjectRisks(goodRevision{entry{record: &record{}}, of(test.theirs)}, of(test.ourLast), of(test.theirLast))
+			change := &Change{Project: &project.Project{Source: new(of(test.ours))}}
+			change.Release = &Release{Source: of(test.theirs), Deployed: of(test.ourLast), LastPromoted: of(test.theirLast)}
+			risks := risksWithCode(project.RiskOthersRelease, change)
 			if (len(risks) > 0) != test.isRefused {
 				t.Errorf("got %v, want a refusal: %v", risks, test.isRefused)
 			}

@@ -67,12 +67,12 @@ func (r Removal) describe(tx store.ReadTx, removedTogether []string, author api.
 		return
 	}
 
-	change := stackChange{stack: r.Stack, before: capture(tx, r.Stack), removes: true, user: user}
-	for _, id := range keys(change.before.Data) {
+	removed := capture(tx, r.Stack)
+	for _, id := range keys(removed.Data) {
 		d := tx.Dependency(id)
 		if r.keeps(tx, d) {
 			out.SecretsKept = append(out.SecretsKept, d.Name)
-			delete(change.before.Data, id)
+			delete(removed.Data, id)
 		} else if versions.WasRotated(tx, d) {
 			out.SecretsLost = append(out.SecretsLost, d.Name)
 		}
@@ -80,8 +80,7 @@ func (r Removal) describe(tx store.ReadTx, removedTogether []string, author api.
 	slices.Sort(out.SecretsKept)
 	slices.Sort(out.SecretsLost)
 
-	change.neighbours = neighboursOf(tx, slices.Concat(removedTogether, []string{r.Stack})...)
-	out.RemovalNotices = change.notices(tx)
+	out.RemovalNotices = RemovalNotices(tx, r.Stack, removed, removedTogether, user)
 	out.Removable = len(r.Objects(tx))
 }
 

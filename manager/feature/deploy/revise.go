@@ -83,9 +83,9 @@ func (p *planner) tell(warnings []revise.Warning) {
 		// A service that was stopped or put into maintenance by hand does not serve what this deploy brings.
 		isSetByHand := w.About == revise.Replicas || w.About == revise.Maintenance
 		if isSetByHand {
-			p.event(w.Severity, "%s", w.Text)
+			p.Event(w.Severity, "%s", w.Text)
 		} else {
-			p.notice(w.Severity, "%s", w.Text)
+			p.Notice(w.Severity, "%s", w.Text)
 		}
 	}
 }

@@ -198,7 +198,7 @@ func (p *planner) warnOfLastChange(tx store.ReadTx) {
 	text := fmt.Sprintf(`the last deploy changed variables (%[1]s), and a rollback does not undo that: it returns to the code of revision %[2]d. `+
 		`See the earlier values with "skein stack diff --show-credentials %[3]s %[4]d", and set them with "skein env set --stack %[3]s NAME=VALUE"`,
 		past[i].Message, p.returnsTo.Revision, p.stack, past[i].Revision)
-	p.event(project.Warns, "%s", text)
+	p.Event(project.Warns, "%s", text)
 }
 
 // pinChangedData gives services the new versions of the secrets and configs that a change of variables feeds, and of no others.
@@ -290,11 +290,7 @@ func (p *planner) withoutRetired(kind string, want swarm.SecretSpec) swarm.Secre
 	p.view(func(tx store.ReadTx) {
 		// The newer content went with the secret, so there is none to keep.
 		if have == nil && versions.RetiredBeforeRemoval(tx, p.stack, want.Name, want.Data) {
-			p.addRisk(project.Risk{
-				Name:  want.Name,
-				Cause: fmt.Sprintf("secret %s would get a content back that was replaced before the secret was removed, and may have leaked", want.Name),
-				Fix:   "Give the project the newer one",
-			})
+			p.facts.RetiredSecrets = append(p.facts.RetiredSecrets, want.Name)
 		}
 		if p.before.Data[have.GetId()].Name != "" && versions.Retired(tx, have, want.Data) {
 			want.Data = nil

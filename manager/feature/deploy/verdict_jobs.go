@@ -48,9 +48,9 @@ func (p *planner) leaveBackgroundJobs(tx store.ReadTx) {
 		status := servicestatus.Read(tx, job, time.Time{}, time.Now())
 		switch {
 		case status.Failure != nil:
-			p.noticeAbout(project.Informs, st.Name, "this unchanged job has failed, and is not run again. To retry it, deploy once more without changes")
+			p.NoticeAbout(project.Informs, st.Name, "this unchanged job has failed, and is not run again. To retry it, deploy once more without changes")
 		case status.Patient || !status.Done && !hasEverCompleted(tx, job):
-			p.noticeAbout(project.Informs, st.Name, "this unchanged job has not completed, and the deploy does not wait for it")
+			p.NoticeAbout(project.Informs, st.Name, "this unchanged job has not completed, and the deploy does not wait for it")
 		}
 	}
 }

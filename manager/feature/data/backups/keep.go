@@ -49,6 +49,7 @@ func SettingRisks(before, after store.ReadTx, stack string, now time.Time) (risk
 		if _, err := findTarget(after, p.To); err != nil && !knownTargets[p.To] {
 			knownTargets[p.To] = true
 			risks = append(risks, project.Risk{
+				Code:  project.RiskUnknownTarget,
 				Name:  p.To,
 				Cause: fmt.Sprintf("there is no backup target %.100s, so the data of stack %s would get no backups there", p.To, stack),
 				Fix:   `Correct the name, or have an admin add the target with "skein backup target set"`,
@@ -58,6 +59,7 @@ func SettingRisks(before, after store.ReadTx, stack string, now time.Time) (risk
 		was, existed := former[of]
 		if keepsOnlyNewest(p, now) && !(existed && keepsOnlyNewest(was, now)) {
 			risks = append(risks, project.Risk{
+				Code: project.RiskShortKeep,
 				Name: of.name,
 				Cause: fmt.Sprintf("%s %s would keep backups for %v, less than the time between two of them (%s), so each would delete the one before",
 					of.kind, of.name, asWritten(p.Keep), p.Schedule),
@@ -149,6 +151,7 @@ func CountDeletions(ctx context.Context, env feature.Env, changes []LowerKeep) (
 			uncounted = append(uncounted, fmt.Sprintf(`the new "keep" may delete backups of %s: target %s does not answer, so they were not counted`, names, change.target))
 		} else if deleted, total := change.count(found.History, time.Now()); deleted > 0 {
 			deletions = append(deletions, project.Risk{
+				Code:  project.RiskDeletedBackups,
 				Name:  change.volumes[0], // The others are in the same backups.
 				Cause: fmt.Sprintf(`the new "keep" deletes %d of the %d backups of %s in %s after the next backup`, deleted, total, names, change.target),
 				Fix:   `Leave "keep" as it was`,

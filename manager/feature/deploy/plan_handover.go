@@ -3,15 +3,14 @@ package deploy
 import (
 	"slices"
 
-	"skein/manager/api/project"
 	"skein/manager/api/protection"
 )
 
 // This file orders the steps of a deploy that hands a password or an allowlist from one service to another.
 
 // handOverGates has a service that gives up a protected route wait for those that protect its host afterwards. Otherwise the routes of
-// other services would be open in between. It returns a risk for each handover that hooks or depends_on rule out.
-func handOverGates(rec *record, before, target revision) (gaps []project.Risk) {
+// other services would be open in between. It returns the handovers that hooks or depends_on rule out.
+func handOverGates(rec *record, before, target revision) (gaps []Gap) {
 	remaining := protection.RoutesOf(target.allSpecs()...)
 	former := protection.RoutesOf(before.allSpecs()...)
 	for _, was := range former {
@@ -30,12 +29,7 @@ func handOverGates(rec *record, before, target revision) (gaps []project.Risk) {
 				if !hasOpenRoute(former, was.Address, giver.Name) && !hasOpenRoute(remaining, was.Address, taker.Name) {
 					continue // Nothing serves the address in between, as when a service is renamed.
 				}
-				gaps = append(gaps, project.Risk{
-					Name: was.Host,
-					Cause: "service " + giver.Name + " gives up the protected route " + was.String() + " before " + taker.Name +
-						" takes it over, so other routes of that host may be open in between",
-					Fix: "Deploy it on both services first",
-				})
+				gaps = append(gaps, Gap{Route: was, Giver: giver.Name, Taker: taker.Name})
 			case giver.After[taker.Name] == "":
 				giver.After[taker.Name] = written
 			}

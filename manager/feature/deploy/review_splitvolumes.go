@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,28 +18,12 @@ import (
 // This file refuses a placement that gives services different files under the name of one volume. It goes by the nodes of the forecast,
 // because constraints that differ may well lead to the same node.
 
-// checkSplitVolumes runs after planTasks.
-func (p *planner) checkSplitVolumes(context.Context) error {
-	p.view(func(tx store.ReadTx) {
-		former := p.former(tx)
-		var specs []*swarm.ServiceSpec
-		for _, name := range keys(p.target.Services) {
-			specs = append(specs, p.target.Services[name].Spec)
-		}
-
-		p.checkSharers(tx, former, specs)
-		for _, spec := range specs {
-			p.checkReader(tx, former.Services[spec.Name].Spec, spec)
-		}
-	})
-	return nil
-}
-
-// checkSharers looks at the services of the stack that share a volume or a folder of the project.
-func (p *planner) checkSharers(tx store.ReadTx, former revision, specs []*swarm.ServiceSpec) {
-	users := sharedVolumes(tx, specs)
+// splitVolumeRisks looks at the services of the stack that share a volume or a folder of the project.
+func (c *Change) splitVolumeRisks() (risks []project.Risk) {
+	specs := c.targetSpecs()
+	users := sharedVolumes(c.Cluster, specs)
 	for path, binders := range sharedBinds(specs) {
-		if p.ofProject[path] {
+		if c.OfProject[path] {
 			users[path] = binders
 		}
 	}
@@ -52,8 +35,8 @@ func (p *planner) checkSharers(tx store.ReadTx, former revision, specs []*swarm.
 		}
 
 		for _, name := range g.volumes {
-			hosts := hostsOf(tx, users[name]...)
-			if len(users[name]) < 2 || len(hosts) < 2 || former.keptApart(g, name) {
+			hosts := hostsOf(c.Cluster, users[name]...)
+			if len(users[name]) < 2 || len(hosts) < 2 || c.Former.keptApart(g, name) {
 				continue
 			}
 
@@ -63,9 +46,10 @@ func (p *planner) checkSharers(tx store.ReadTx, former revision, specs []*swarm.
 			}
 			cause := fmt.Sprintf("services %s would not see the same files in volume %s, because each of the nodes %s has its own",
 				shortList(services), name, shortList(hosts))
-			p.addRisk(project.Risk{Name: name, Cause: cause, Fix: strings.ToUpper(why[:1]) + why[1:]})
+			risks = append(risks, project.Risk{Name: name, Cause: cause, Fix: strings.ToUpper(why[:1]) + why[1:]})
 		}
 	}
+	return risks
 }
 
 // keptApart reports whether several services of a revision share a volume of a group, with a placement that asks for several nodes.
@@ -89,38 +73,46 @@ func (r revision) keptApart(g group, name string) bool {
 	return sharers > 1 && was.wantedApart() != ""
 }
 
-// checkReader looks at the external volumes that a service begins to read, and that another stack writes. old is nil for a new service.
-func (p *planner) checkReader(tx store.ReadTx, old, spec *swarm.ServiceSpec) {
+func (c *Change) distantReaderRisks() (risks []project.Risk) {
+	for _, spec := range c.targetSpecs() {
+		risks = append(risks, c.readerRisks(c.Former.Services[spec.Name].Spec, spec)...)
+	}
+	return risks
+}
+
+// readerRisks looks at the external volumes that a service begins to read, and that another stack writes. old is nil for a new service.
+func (c *Change) readerRisks(old, spec *swarm.ServiceSpec) (risks []project.Risk) {
 	if spec.Labels[store.LabelVolumeHome] != "" {
-		return // The file asks for a copy on each node.
+		return nil // The file asks for a copy on each node.
 	}
 
 	for _, name := range externalVolumes(spec) {
 		wasMounted := old != nil && slices.Contains(store.LocalVolumes(old), name)
-		if wasMounted || writesVolume(spec, name) || !isWrittenByOtherStack(tx, p.stack, name) {
+		if wasMounted || writesVolume(spec, name) || !isWrittenByOtherStack(c.Cluster, c.Stack, name) {
 			continue
 		}
 
-		catalog := volumes.Open(tx, nil)
+		catalog := volumes.Open(c.Cluster, nil)
 		copies := catalog.Data(name)
 		if len(copies) != 1 || len(catalog.Shared(name)) != 1 {
 			continue
 		}
-		home := tx.Node(copies[0].Node)
+		home := c.Cluster.Node(copies[0].Node)
 		if home == nil {
 			continue
 		}
 
 		// A cron job has no task yet, so only its constraints tell.
-		runsElsewhere := slices.ContainsFunc(hostsOf(tx, spec), func(host string) bool { return host != home.Hostname })
+		runsElsewhere := slices.ContainsFunc(hostsOf(c.Cluster, spec), func(host string) bool { return host != home.Hostname })
 		if runsElsewhere || !placement.Fits(spec, home) {
-			p.addRisk(project.Risk{
+			risks = append(risks, project.Risk{
 				Name:  name,
 				Cause: fmt.Sprintf("volume %s is only on node %s, and tasks of %s on other nodes would get an empty one", name, home.Hostname, spec.Name),
 				Fix:   "Let them all run on that node, or use NFS",
 			})
 		}
 	}
+	return risks
 }
 
 // hostsOf returns the host names of the nodes that have tasks of some services.

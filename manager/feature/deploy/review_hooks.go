@@ -1,30 +1,28 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"skein/manager/api/project"
 	"skein/manager/api/variables"
-	"skein/manager/store"
 )
 
-// checkKeptSwitches finds a hook that would run with a switch from the shell of an earlier deploy, such as RESEED=1. Any other value
+// keptSwitchRisks finds a hook that would run with a switch from the shell of an earlier deploy, such as RESEED=1. Any other value
 // that a deploy keeps is more likely a password or an address, on which a pipeline relies.
-func (p *planner) checkKeptSwitches(context.Context) error {
-	if p.Source == nil || len(p.Source.Kept) == 0 {
+func (c *Change) keptSwitchRisks() (risks []project.Risk) {
+	if c.Project.Source == nil || len(c.Project.Source.Kept) == 0 {
 		return nil
 	}
 
-	app := emptyApp(*p.Source)
-	for name, svc := range p.target.Services {
+	app := emptyApp(*c.Project.Source)
+	for name, svc := range c.Target.Services {
 		app.Services[name] = svc.Spec
 	}
 	switches := keptSwitches(app)
 
-	for _, st := range p.rec.Steps {
+	for _, st := range c.Steps {
 		spec := app.Services[st.Name]
 		if hookOf(spec) == "" || st.Action == "" {
 			continue
@@ -34,18 +32,18 @@ func (p *planner) checkKeptSwitches(context.Context) error {
 			feedsHook := func(use project.Use) bool {
 				return variables.Feeds(use, spec) && slices.Contains(variables.NamesIn(use), name)
 			}
-			if !slices.ContainsFunc(p.Source.Uses, feedsHook) || p.hasRunWithKept(st.Name, name) {
+			if !slices.ContainsFunc(c.Project.Source.Uses, feedsHook) || c.hasRunWithKept(st.Name, name) {
 				continue
 			}
 
-			p.addRisk(project.Risk{
+			risks = append(risks, project.Risk{
 				Name:  name,
 				Cause: fmt.Sprintf("hook %s would run with %s switched on, which came from the shell of an earlier deploy", st.Name, name),
 				Fix:   `Deploy with its usual value, or store it with "skein env set" if every deploy needs it`,
 			})
 		}
 	}
-	return nil
+	return risks
 }
 
 // keptSwitches returns the variables that are 1 or true only because the deploy keeps what a shell once gave.
@@ -65,21 +63,18 @@ func keptSwitches(app variables.App) (names []string) {
 }
 
 // hasRunWithKept reports whether a hook has run with the kept value of a variable since somebody last gave one. Then it is no change.
-func (p *planner) hasRunWithKept(hook, variable string) (hasRun bool) {
-	p.view(func(tx store.ReadTx) {
-		for _, rec := range history(tx, p.stack) {
-			source := sources.Get(tx, rec.ID).Value
-			if rec.Source != project.FromProject || rec.State == project.RolledBack || source.Deploy == "" {
-				continue
-			}
-			if !slices.Contains(source.Kept, variable) {
-				return
-			}
-			if st := rec.step(hook); st != nil && st.Action != "" {
-				hasRun = true
-				return
-			}
+func (c *Change) hasRunWithKept(hook, variable string) bool {
+	for _, rec := range history(c.Cluster, c.Stack) {
+		source := sources.Get(c.Cluster, rec.ID).Value
+		if rec.Source != project.FromProject || rec.State == project.RolledBack || source.Deploy == "" {
+			continue
 		}
-	})
-	return hasRun
+		if !slices.Contains(source.Kept, variable) {
+			return false
+		}
+		if st := rec.step(hook); st != nil && st.Action != "" {
+			return true
+		}
+	}
+	return false
 }

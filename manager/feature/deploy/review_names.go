@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,24 +24,21 @@ type nameClash struct {
 	ambiguous bool
 }
 
-// warnOfNameClashes names the aliases that the stack has in common with another one on a shared network.
-func (p *planner) warnOfNameClashes(context.Context) error {
-	p.view(func(tx store.ReadTx) {
-		for _, clash := range nameClashes(namesByStack(tx.Services()), p.stack) {
-			network := tx.Network(clash.networkID)
-			if network == nil {
-				continue // a network of one node has no names of services
-			}
-			severity := project.Informs
-			text := fmt.Sprintf("also a name in stack %s, which shares network %s. Each stack reaches its own", clash.otherStack, network.Name)
-			if clash.ambiguous {
-				severity = project.Warns
-				text += ", but other containers there, such as a proxy, reach both: have those call a unique name, which you add on that network with aliases: [STACK-SERVICE]"
-			}
-			p.noticeAbout(severity, fmt.Sprintf("%q", clash.name), text)
+// NameClashes names the aliases that the stack has in common with another one on a shared network.
+func NameClashes(c *Change, to Reader) {
+	for _, clash := range nameClashes(namesByStack(c.Cluster.Services()), c.Stack) {
+		network := c.Cluster.Network(clash.networkID)
+		if network == nil {
+			continue // a network of one node has no names of services
 		}
-	})
-	return nil
+		severity := project.Informs
+		text := fmt.Sprintf("also a name in stack %s, which shares network %s. Each stack reaches its own", clash.otherStack, network.Name)
+		if clash.ambiguous {
+			severity = project.Warns
+			text += ", but other containers there, such as a proxy, reach both: have those call a unique name, which you add on that network with aliases: [STACK-SERVICE]"
+		}
+		to.NoticeAbout(severity, fmt.Sprintf("%q", clash.name), text)
+	}
 }
 
 func namesByStack(services []*store.Service) map[string]stackNames {

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,36 +15,33 @@ import (
 	"skein/manager/store/dependson"
 )
 
-// warnOfNetworkMoves names the callers whose running tasks lose their last network to a dependency.
-// It runs before planTasks, while the copy still has the old specs and tasks.
-func (p *planner) warnOfNetworkMoves(context.Context) error {
+// NetworkMoves names the callers whose running tasks lose their last network to a dependency.
+// It needs a Cluster that still has the old specs and tasks.
+func NetworkMoves(c *Change, to Reader) {
 	isRunning := func(t *store.Task) bool { return t.State == api.TaskRunning && t.Desired <= api.TaskRunning }
 
-	p.view(func(tx store.ReadTx) {
-		for _, name := range keys(p.before.Services) {
-			caller := tx.ServiceByName(name)
-			if caller == nil || caller.Job() || !slices.ContainsFunc(tx.TasksByService(caller.Id), isRunning) {
-				continue
-			}
-			for _, dependency := range p.calledBy(tx, caller) {
-				p.warnIfCutOff(name, dependency)
-			}
+	for _, name := range keys(c.Before.Services) {
+		caller := c.Cluster.ServiceByName(name)
+		if caller == nil || caller.Job() || !slices.ContainsFunc(c.Cluster.TasksByService(caller.Id), isRunning) {
+			continue
 		}
-	})
-	return nil
+		for _, dependency := range c.calledBy(caller) {
+			c.warnIfCutOff(to, name, dependency)
+		}
+	}
 }
 
 // calledBy returns what a service depends on, and for a routed one the backends that the deploy's verdict assumes.
-func (p *planner) calledBy(tx store.ReadTx, caller *store.Service) []string {
-	wanted := p.target.Services[caller.Name]
-	called := slices.Concat(dependson.Of(tx, p.stack)[caller.Name], keys(wanted.DependsOn))
+func (c *Change) calledBy(caller *store.Service) []string {
+	wanted := c.Target.Services[caller.Name]
+	called := slices.Concat(dependson.Of(c.Cluster, c.Stack)[caller.Name], keys(wanted.DependsOn))
 	if !route.IsRouted(caller.Spec) {
 		return called
 	}
 
-	for _, backend := range p.finishedChange().BackendsOf(tx, caller) {
+	for _, backend := range finishedChange(c.Stack, c.Steps).BackendsOf(c.Cluster, caller) {
 		// A file that separates the two for good shows that the assumption is wrong.
-		if len(sharedNetworks(wanted.Spec, p.target.Services[backend].Spec)) > 0 {
+		if len(sharedNetworks(wanted.Spec, c.Target.Services[backend].Spec)) > 0 {
 			called = append(called, backend)
 		}
 	}
@@ -53,9 +49,9 @@ func (p *planner) calledBy(tx store.ReadTx, caller *store.Service) []string {
 }
 
 // finishedChange is the deploy as package answers sees it once every step is done.
-func (p *planner) finishedChange() answers.Change {
-	change := answers.Change{Stack: p.stack, Services: map[string]answers.Phase{}}
-	for _, st := range p.rec.Steps {
+func finishedChange(stack string, steps []*step) answers.Change {
+	change := answers.Change{Stack: stack, Services: map[string]answers.Phase{}}
+	for _, st := range steps {
 		if st.stake().isResponsible() {
 			change.Services[st.Name] = answers.Done
 		}
@@ -63,26 +59,26 @@ func (p *planner) finishedChange() answers.Change {
 	return change
 }
 
-func (p *planner) warnIfCutOff(caller, dependency string) {
-	oldCaller := p.before.Services[caller].Spec
-	newDependency := p.target.Services[dependency].Spec
+func (c *Change) warnIfCutOff(to Reader, caller, dependency string) {
+	oldCaller := c.Before.Services[caller].Spec
+	newDependency := c.Target.Services[dependency].Spec
 	if newDependency == nil || store.IsJob(newDependency) || len(sharedNetworks(oldCaller, newDependency)) > 0 {
 		return
 	}
 
 	var left []string
-	for _, id := range sharedNetworks(oldCaller, p.before.Services[dependency].Spec) {
-		left = append(left, p.before.Networks[id].Name)
+	for _, id := range sharedNetworks(oldCaller, c.Before.Services[dependency].Spec) {
+		left = append(left, c.Before.Networks[id].Name)
 	}
 	if len(left) == 0 {
 		return
 	}
 
 	text := fmt.Sprintf("running tasks cannot reach %s once it leaves network %s", dependency, strings.Join(left, ", "))
-	if p.intent != project.IntentRollback { // A rollback has no file to edit.
+	if c.Intent != project.IntentRollback { // A rollback has no file to edit.
 		text += ". Move in two steps: add the new network to both services and deploy, then drop the old one and deploy again"
 	}
-	p.noticeAbout(project.Warns, caller, text)
+	to.NoticeAbout(project.Warns, caller, text)
 }
 
 // sharedNetworks returns the ids of the networks that two stored specs have in common. Either may be nil.

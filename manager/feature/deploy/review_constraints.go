@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,30 +15,27 @@ import (
 	"skein/scheduler"
 )
 
-// checkGlobalConstraints names the global services and jobs of a deploy whose constraints match no node. They get no task that could say so.
-// It runs before planTasks, while the copy still has the services as they are.
-func (p *planner) checkGlobalConstraints(context.Context) error {
-	p.view(func(tx store.ReadTx) {
-		for _, st := range p.rec.Steps {
-			spec := p.target.Services[st.Name].Spec
-			if st.Action == "" || spec == nil || !isGlobalWithoutNode(tx, spec) {
-				continue
-			}
-
-			cause := fmt.Sprintf("no node matches its constraints (%s)", strings.Join(sortedConstraints(spec), ", "))
-
-			// To the other commands a constraint is an order, as it is to Docker.
-			if p.intent != project.IntentDeploy || !constraintsTakeOffline(tx, spec) {
-				p.noticeAbout(project.Warns, st.Name, cause+`, so it runs nowhere. Correct them, or label a node with "skein node update --label-add"`)
-				continue
-			}
-
-			text := fmt.Sprintf(`service %s would stop serving: %s. Correct them, or label a node first. `+
-				`To park the service on purpose, use "skein service update --constraint-add"`, st.Name, cause)
-			p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Warns, Text: text, Refuses: true})
+// GlobalConstraints names the global services and jobs of a deploy whose constraints match no node. They get no task that could say so.
+// It needs a Cluster that still has the services as they are.
+func GlobalConstraints(c *Change, to Reader) {
+	for _, st := range c.Steps {
+		spec := c.Target.Services[st.Name].Spec
+		if st.Action == "" || spec == nil || !isGlobalWithoutNode(c.Cluster, spec) {
+			continue
 		}
-	})
-	return nil
+
+		cause := fmt.Sprintf("no node matches its constraints (%s)", strings.Join(sortedConstraints(spec), ", "))
+
+		// To the other commands a constraint is an order, as it is to Docker.
+		if c.Intent != project.IntentDeploy || !constraintsTakeOffline(c.Cluster, spec) {
+			to.NoticeAbout(project.Warns, st.Name, cause+`, so it runs nowhere. Correct them, or label a node with "skein node update --label-add"`)
+			continue
+		}
+
+		text := fmt.Sprintf(`service %s would stop serving: %s. Correct them, or label a node first. `+
+			`To park the service on purpose, use "skein service update --constraint-add"`, st.Name, cause)
+		to.Refuse(text)
+	}
 }
 
 // isGlobalWithoutNode also counts nodes that are down or drained: a constraint that matches one is no typo.

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"path"
 
@@ -9,11 +8,11 @@ import (
 	"skein/manager/api/volume"
 )
 
-// checkDevices finds the volumes with o=bind that would not mount the folder that their file newly names.
-func (p *planner) checkDevices(context.Context) error {
-	before := p.before.boundFolders()
+// changedDeviceRisks finds the volumes with o=bind that would not mount the folder that their file newly names.
+func (c *Change) changedDeviceRisks() (risks []project.Risk) {
+	before := c.Before.boundFolders()
 
-	for name, folder := range p.target.boundFolders() {
+	for name, folder := range c.Target.boundFolders() {
 		former, wasBound := before[name]
 
 		switch {
@@ -21,13 +20,13 @@ func (p *planner) checkDevices(context.Context) error {
 		case !path.IsAbs(folder):
 			// The Compose loader resolves a device only beside "driver: local" and "o: bind", spelled exactly so.
 			cause := fmt.Sprintf("volume %s has the relative device %q, which a node does not look for in your project", name, folder)
-			p.addRisk(project.Risk{Name: name, Cause: cause, Fix: "Write an absolute path"})
+			risks = append(risks, project.Risk{Name: name, Cause: cause, Fix: "Write an absolute path"})
 		case wasBound && path.IsAbs(former):
 			cause := fmt.Sprintf("volume %s may go on using %s, because a node keeps the device with which it created a volume", name, former)
-			p.addRisk(project.Risk{Name: name, Cause: cause, Fix: "To use " + folder + ", give the volume a new name"})
+			risks = append(risks, project.Risk{Name: name, Cause: cause, Fix: "To use " + folder + ", give the volume a new name"})
 		}
 	}
-	return nil
+	return risks
 }
 
 // boundFolders returns the folder of each volume with o=bind, by the volume's name.

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -13,23 +12,22 @@ import (
 	"skein/manager/store"
 )
 
-// warnOfTargets names the autoscale targets that no task can reach. It asks for no consent, so --strict accepts them.
-func (p *planner) warnOfTargets(context.Context) error {
+// UnreachableTargets names the autoscale targets that no task can reach. It asks for no consent, so --strict accepts them.
+func UnreachableTargets(c *Change, to Reader) {
 	var sizes []swarm.Resources
-	for _, name := range slices.Sorted(maps.Keys(p.target.Services)) {
-		spec := p.target.Services[name].Spec
+	for _, name := range slices.Sorted(maps.Keys(c.Target.Services)) {
+		spec := c.Target.Services[name].Spec
 		if spec == nil || !scaling.Autoscaled(spec) {
 			continue
 		}
 
 		if sizes == nil {
-			p.view(func(tx store.ReadTx) { sizes = nodeSizes(tx) })
+			sizes = nodeSizes(c.Cluster)
 		}
 		for _, text := range scaling.UnreachableTargets(spec, sizes) {
-			p.noticeAbout(project.Warns, name, text)
+			to.NoticeAbout(project.Warns, name, text)
 		}
 	}
-	return nil
 }
 
 func nodeSizes(tx store.ReadTx) (sizes []swarm.Resources) {

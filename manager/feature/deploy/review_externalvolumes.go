@@ -12,18 +12,22 @@ import (
 	"skein/manager/volumes"
 )
 
-// unknownVolumeRisks finds the external volumes that the stack begins to mount, and that no node has. It needs the result of planVolumes.
-func (p *planner) unknownVolumeRisks(tx store.ReadTx, user *api.User) (risks []project.Risk) {
-	before, after := volumeUses(p.before.allSpecs()...), volumeUses(p.target.allSpecs()...)
-	catalog := volumes.Open(tx, nil)
+// unknownVolumeRisks finds the external volumes that the stack begins to mount, and that no node has.
+func (c *Change) unknownVolumeRisks() (risks []project.Risk) {
+	if len(c.Plan.Changes) == 0 {
+		return nil
+	}
 
-	for _, name := range slices.Compact(createdEmpty(p.plan.Volumes)) {
+	before, after := volumeUses(c.Before.allSpecs()...), volumeUses(c.Target.allSpecs()...)
+	catalog := volumes.Open(c.Cluster, nil)
+
+	for _, name := range slices.Compact(createdEmpty(c.Plan.Volumes)) {
 		isNewExternal := !before[name].mounted && after[name].mounted && !after[name].declared
-		if !isNewExternal || catalog.MayExist(name) || p.isMountedByOthers(tx, name) {
+		if !isNewExternal || catalog.MayExist(name) || c.isMountedByOthers(name) {
 			continue
 		}
 
-		hint := spelling.Hint(name, visibleVolumes(catalog, user))
+		hint := spelling.Hint(name, visibleVolumes(catalog, c.User))
 		risks = append(risks, project.Risk{
 			Name:  name,
 			Cause: fmt.Sprintf("no node has the external volume %s%s, so it would be created empty", name, hint),
@@ -34,9 +38,9 @@ func (p *planner) unknownVolumeRisks(tx store.ReadTx, user *api.User) (risks []p
 }
 
 // isMountedByOthers reports whether a service outside the stack has a volume. It may have declared a driver, or not have started yet.
-func (p *planner) isMountedByOthers(tx store.ReadTx, name string) bool {
-	return slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
-		return stackOf(svc.Spec) != p.stack && volumeUses(svc.Spec)[name].mounted
+func (c *Change) isMountedByOthers(name string) bool {
+	return slices.ContainsFunc(c.Cluster.Services(), func(svc *store.Service) bool {
+		return stackOf(svc.Spec) != c.Stack && volumeUses(svc.Spec)[name].mounted
 	})
 }
 

@@ -9,68 +9,82 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
-	"skein/manager/store/previewstate"
 )
 
+// newFiles is what the rules on other stacks' files have in common.
+type newFiles struct {
+	project.NewEnvFiles
+	last       project.Source // the stack's source in force
+	isNewStack bool
+	owners     map[string][]string // see fileOwners
+}
+
+// newFiles returns no owners if the stack reads nothing new, or may always have read these files.
+func (c *Change) newFiles() newFiles {
+	newly := newFiles{NewEnvFiles: c.Client.NewEnvFiles}
+	if newly.IsEmpty() {
+		return newly
+	}
+
+	newly.last = appvars.SourceAt(c.Cluster, c.Stack, appvars.AfterAllRevisions)
+	newly.isNewStack = newly.last.Deploy == "" && len(c.Before.Services) == 0
+	if newly.isNewStack || newly.last.Inputs.Project != "" {
+		newly.owners = fileOwners(c.Cluster, c.Stack, newly.NewEnvFiles)
+	}
+	return newly
+}
+
 // envFileRisks finds the env files that a stack newly reads, and that belong to another stack of its project. Such a deploy would give
-// staging the live keys, or production the test keys. Another stack's Compose files count too, if the command names no stack.
-func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User, newly project.NewEnvFiles) (risks []project.Risk) {
-	if _, isPreview := previewstate.Get(tx, stack); isPreview || newly.IsEmpty() {
-		return nil
-	}
-
-	last := appvars.SourceAt(tx, stack, appvars.AfterAllRevisions)
-	isNewStack := last.Deploy == "" && len(before.Services) == 0
-	if !isNewStack && last.Inputs.Project == "" {
-		return nil // It may always have read these files.
-	}
-
-	owners := fileOwners(tx, stack, newly)
-	if !isNewStack {
-		risks = composeFileRisks(stack, last, user, newly, owners)
-	}
+// staging the live keys, or production the test keys. Even a plan without changes counts, since later deploys repeat its env files.
+func (c *Change) envFileRisks() (risks []project.Risk) {
+	newly := c.newFiles()
 
 	// Whoever gives a new stack the very --env-file of another wants that stack's values, so its other env files are no slip.
 	isCopied := func(owner string) bool {
-		return newly.EnvFilesDigest != "" && newly.EnvFilesDigest == appvars.SourceAt(tx, owner, appvars.AfterAllRevisions).Inputs.EnvFilesDigest
+		return newly.EnvFilesDigest != "" && newly.EnvFilesDigest == appvars.SourceAt(c.Cluster, owner, appvars.AfterAllRevisions).Inputs.EnvFilesDigest
 	}
 
 	for _, file := range newly.Files {
-		isNamed := file.IsTyped || slices.ContainsFunc(owners[file.Path], isCopied)
-		isMeant := isNewStack && isNamed || readsEnvFile(last.Inputs, newly.Folder, file.Path)
-		if isMeant || len(owners[file.Path]) == 0 {
+		isNamed := file.IsTyped || slices.ContainsFunc(newly.owners[file.Path], isCopied)
+		isMeant := newly.isNewStack && isNamed || readsEnvFile(newly.last.Inputs, newly.Folder, file.Path)
+		if isMeant || len(newly.owners[file.Path]) == 0 {
 			continue
 		}
 
-		owner := describeOwner(owners[file.Path], user)
+		owner := describeOwner(newly.owners[file.Path], c.User)
 		risks = append(risks, project.Risk{
 			Name:  file.Path,
-			Cause: fmt.Sprintf("stack %s would get the values of %s, which is the env file of %s", stack, file.Path, owner),
-			Fix:   fixForEnvFile(stack, file, newly.EnvFilesDigest != ""),
+			Cause: fmt.Sprintf("stack %s would get the values of %s, which is the env file of %s", c.Stack, file.Path, owner),
+			Fix:   fixForEnvFile(c.Stack, file, newly.EnvFilesDigest != ""),
 		})
 	}
 	return risks
 }
 
-// composeFileRisks is the part of envFileRisks for -f. last is the stack's source in force.
-func composeFileRisks(stack string, last project.Source, user *api.User, newly project.NewEnvFiles, owners map[string][]string) (risks []project.Risk) {
+// composeFileRisks is envFileRisks for -f. The client lists such files only if the command names no stack.
+func (c *Change) composeFileRisks() (risks []project.Risk) {
+	newly := c.newFiles()
+	if newly.isNewStack {
+		return nil
+	}
+
 	// A stack that was deployed without -f remembers no file, but compose.yaml is not new to it.
-	own := slices.Clone(last.Inputs.Files)
+	own := slices.Clone(newly.last.Inputs.Files)
 	if len(own) == 0 {
-		for _, file := range last.Files {
+		for _, file := range newly.last.Files {
 			own = append(own, file.Name)
 		}
 	}
 
 	for _, file := range newly.ComposeFiles {
-		if len(owners[file]) == 0 || hasFile(last.Inputs.Folder, own, newly.Folder, file) {
+		if len(newly.owners[file]) == 0 || hasFile(newly.last.Inputs.Folder, own, newly.Folder, file) {
 			continue
 		}
 
-		owner := describeOwner(owners[file], user)
+		owner := describeOwner(newly.owners[file], c.User)
 		risks = append(risks, project.Risk{
 			Name:  file,
-			Cause: fmt.Sprintf("stack %s would get the settings of %s, which is a Compose file of %s", stack, file, owner),
+			Cause: fmt.Sprintf("stack %s would get the settings of %s, which is a Compose file of %s", c.Stack, file, owner),
 			Fix:   "You probably mean that stack: add its name to the command",
 		})
 	}

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"path"
 
 	"skein/manager/api/project"
@@ -12,17 +11,16 @@ const (
 	dockerVolumes = dockerRoot + "/volumes"
 )
 
-// warnOfDockerRoot names the binds that look into Docker's data directory.
-func (p *planner) warnOfDockerRoot(context.Context) error {
-	for _, name := range keys(p.target.Services) {
-		for _, m := range bindsOf(p.target.Services[name].Spec) {
+// DockerRootBinds names the binds that look into Docker's data directory.
+func DockerRootBinds(c *Change, to Reader) {
+	for _, name := range keys(c.Target.Services) {
+		for _, m := range bindsOf(c.Target.Services[name].Spec) {
 			source := path.Clean(m.Source)
 			if project.Within(source, dockerRoot) {
-				p.noticeAbout(project.Warns, name, source+" is in Docker's data directory, where Skein itself writes nothing. "+dockerRootAdvice(source))
+				to.NoticeAbout(project.Warns, name, source+" is in Docker's data directory, where Skein itself writes nothing. "+dockerRootAdvice(source))
 			}
 		}
 	}
-	return nil
 }
 
 func dockerRootAdvice(source string) string {

@@ -13,17 +13,16 @@ import (
 	"skein/manager/volumes"
 )
 
-// sharedDataRisks finds the volumes and folders of other stacks that this one begins to write to, as a staging stack does that is deployed
-// from production's files.
-func (p *planner) sharedDataRisks(tx store.ReadTx, change stackChange) []project.Risk {
-	catalog := volumes.Open(tx, nil)
-	former := p.former(tx)
-	return slices.Concat(p.sharedVolumeRisks(former, change), p.sharedFolderRisks(tx, catalog, former, change))
-}
+// sharedVolumeRisks finds the volumes of other stacks that this one begins to write to, as a staging stack does that is deployed from
+// production's files.
+func (c *Change) sharedVolumeRisks() (risks []project.Risk) {
+	if len(c.Plan.Changes) == 0 {
+		return nil
+	}
 
-func (p *planner) sharedVolumeRisks(former revision, change stackChange) (risks []project.Risk) {
-	before := volumeUses(former.allSpecs()...)
-	for name, use := range volumeUses(p.target.allSpecs()...) {
+	change := c.asSeenByNeighbours()
+	before := volumeUses(c.Former.allSpecs()...)
+	for name, use := range volumeUses(c.Target.allSpecs()...) {
 		if !use.written || !use.declared || before[name].written {
 			continue
 		}
@@ -33,7 +32,7 @@ func (p *planner) sharedVolumeRisks(former revision, change stackChange) (risks 
 		if len(owners) > 0 {
 			risks = append(risks, project.Risk{
 				Name:  name,
-				Cause: fmt.Sprintf("stack %s would write to volume %s, which has the data of %s", p.stack, name, change.name(owners)),
+				Cause: fmt.Sprintf("stack %s would write to volume %s, which has the data of %s", c.Stack, name, change.name(owners)),
 				Fix:   "To keep them apart, give the volume another name. If they should share it, declare it external",
 			})
 		}
@@ -41,18 +40,25 @@ func (p *planner) sharedVolumeRisks(former revision, change stackChange) (risks 
 	return risks
 }
 
-func (p *planner) sharedFolderRisks(tx store.ReadTx, catalog *volumes.Catalog, former revision, change stackChange) (risks []project.Risk) {
-	before := writtenPaths(former.allSpecs()...)
-	for path, writers := range writtenPaths(p.target.allSpecs()...) {
+// sharedFolderRisks is sharedVolumeRisks for paths of the nodes.
+func (c *Change) sharedFolderRisks() (risks []project.Risk) {
+	if len(c.Plan.Changes) == 0 {
+		return nil
+	}
+
+	change := c.asSeenByNeighbours()
+	catalog := volumes.Open(c.Cluster, nil)
+	before := writtenPaths(c.Former.allSpecs()...)
+	for path, writers := range writtenPaths(c.Target.allSpecs()...) {
 		if before[path] != nil {
 			continue
 		}
 
 		owners := change.neighboursWith(func(spec *swarm.ServiceSpec) bool { return writtenPaths(spec)[path] != nil })
-		if len(owners) > 0 && mayMeet(tx, catalog.Data(path), writers) {
+		if len(owners) > 0 && mayMeet(c.Cluster, catalog.Data(path), writers) {
 			risks = append(risks, project.Risk{
 				Name:  path,
-				Cause: fmt.Sprintf("stack %s would write to %s, which has the data of %s", p.stack, path, change.name(owners)),
+				Cause: fmt.Sprintf("stack %s would write to %s, which has the data of %s", c.Stack, path, change.name(owners)),
 				Fix:   "To keep them apart, mount a named volume or another folder in its place",
 			})
 		}

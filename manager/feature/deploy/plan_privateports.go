@@ -1,0 +1,47 @@
+package deploy
+
+import (
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/hostaddr"
+	"skein/manager/api/project"
+)
+
+// decidePrivatePorts gives a label to each port of a database, broker or debugger for which the file names no address.
+func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
+	// The other commands keep Docker's default, and package revise keeps closed what is closed.
+	if p.intent != project.IntentDeploy {
+		return
+	}
+
+	deployed := p.before.Services[spec.Name].Spec
+	for _, port := range hostaddr.Undecided(spec) {
+		key := hostaddr.Key(port.PortConfig)
+		subject := PublicPort{Service: spec.Name, Private: port}.String()
+		isPublic := deployed != nil && hostaddr.Publishes(deployed, key) && hostaddr.Of(deployed.Labels, port.PortConfig) == nil
+		if spec.Labels == nil {
+			spec.Labels = map[string]string{}
+		}
+
+		// Nobody can allow anything for a preview, so its ports close.
+		if !isPublic || !p.isGated() {
+			spec.Labels[key] = hostaddr.Loopback
+			p.NoticeAbout(project.Informs, subject, adviceOnClosedPort)
+			continue
+		}
+
+		// The label is there even if the plan is refused, so that the answer to a terminal's question leaves the plan's digest as it is.
+		spec.Labels[key] = hostaddr.Public
+		if deployed.Labels[key] == hostaddr.Public || slices.Contains(p.review.Allow, nameToAllow(port.PortConfig)) {
+			p.NoticeAbout(project.Informs, subject, `stays public on purpose. To close it, put "127.0.0.1:" before it`)
+		}
+		if deployed.Labels[key] != hostaddr.Public {
+			p.facts.PublicPorts = append(p.facts.PublicPorts, PublicPort{Service: spec.Name, Private: port})
+		}
+	}
+}
+
+const adviceOnClosedPort = `published only on each node's loopback. Reach it with "skein port-forward". ` +
+	`To open it, put a node's private address before it, or "0.0.0.0:" for everybody`
