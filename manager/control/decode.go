@@ -3,7 +3,6 @@ package control
 import (
 	"encoding/base64"
 	"encoding/json"
-	"reflect"
 	"strings"
 
 	"github.com/moby/moby/api/types/registry"
@@ -25,13 +24,7 @@ func decodeUpTo(what string, data []byte, limit int, into any) error {
 	if len(data) > limit {
 		return root.bad(nil, "%d bytes are more than the limit of %d: keep large data in images or configs", len(data), limit)
 	}
-	if err := checkStrict(what, data, reflect.TypeOf(into)); err != nil {
-		return err
-	}
-	if err := json.Unmarshal(data, into); err != nil {
-		return root.bad(nil, "%s", strings.TrimPrefix(err.Error(), "json: "))
-	}
-	return nil
+	return unmarshalStrict(root, data, into)
 }
 
 // registryAuth reads the header that clients give credentials for an image's registry in; nil without one, "{}" for none. An error does not

@@ -3,16 +3,15 @@ package control
 import (
 	"bytes"
 	"cmp"
-	"encoding"
-	"encoding/base64"
-	"encoding/json"
+	jsonv1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"net/netip"
 	"reflect"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -24,25 +23,51 @@ import (
 // maxElements bounds an array or map of a spec: an element of three bytes may be a large struct in memory.
 const maxElements = 10_000
 
-// strict checks JSON against the type it is to become, before anything of it does: no field that is unknown or given twice, no value of
-// another type or out of its type's range, no text that is no text, nothing behind the end. Go's own decoder takes the last of two and
-// replaces broken text. Names match in any case, as with docker: its Python library writes some in small letters. How deep it looks is bounded by the type.
+// strictOptions refuse unknown fields. Names that are given twice and values of another type are refused by default.
+var strictOptions = json.JoinOptions(
+	json.RejectUnknownMembers(true),
+
+	// Docker's Python library writes some names in small letters. "Task_Template" is still unknown.
+	json.MatchCaseInsensitiveNames(true),
+	jsonv1.MatchCaseSensitiveDelimiter(true),
+
+	// As with Docker, a duration is a number of nanoseconds, and base64 may have line breaks.
+	jsonv1.FormatDurationAsNano(true),
+	jsonv1.ParseBytesWithLooseRFC4648(true),
+
+	// scan refuses broken text, and can say what is wrong with it.
+	jsontext.AllowInvalidUTF8(true),
+)
+
+// These types are text in JSON.
+var (
+	bytesType   = reflect.TypeFor[[]byte]()
+	addressType = reflect.TypeFor[netip.Addr]()
+	subnetType  = reflect.TypeFor[netip.Prefix]()
+)
+
+// strict is JSON that a client sent, with the type that it is to become.
 type strict struct {
+	root at
 	data []byte
-	dec  *json.Decoder
+	typ  reflect.Type
 }
 
-func checkStrict(object string, data []byte, t reflect.Type) error {
-	root := at{object: object}
+// unmarshalStrict decodes one JSON object. Its error names the first fault, with the path of the field.
+func unmarshalStrict(root at, data []byte, into any) error {
 	if !utf8.Valid(data) {
 		return root.bad(nil, "the JSON is not valid UTF-8 at byte %d", invalidUTF8(data))
 	}
-	s := &strict{data: data, dec: json.NewDecoder(bytes.NewReader(data))}
-	s.dec.UseNumber()
-	if err := s.value(root, t); err != nil {
-		return err
+	s := strict{root: root, data: data, typ: reflect.TypeOf(into)}
+
+	// Decode only what comes before a refused token. So an overlong list takes no memory, and an earlier fault is still found.
+	end, refusal := s.scan()
+	dec := jsontext.NewDecoder(bytes.NewBuffer(data[:end]), strictOptions)
+	if err := json.UnmarshalDecode(dec, into); err != nil {
+		return s.explain(err, refusal)
 	}
-	if _, err := s.dec.Token(); !errors.Is(err, io.EOF) {
+
+	if _, err := dec.ReadToken(); !errors.Is(err, io.EOF) {
 		return root.bad(nil, "there is more after the JSON object: want one object and nothing behind it")
 	}
 	return nil
@@ -59,259 +84,173 @@ func invalidUTF8(data []byte) int {
 	return len(data)
 }
 
-// endsEarly reports whether data is the mere beginning of a JSON value. The error of Decoder.Token does not tell in all versions of Go.
-func endsEarly(data []byte) bool {
-	err := json.NewDecoder(bytes.NewReader(data)).Decode(new(json.RawMessage))
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-}
-
-// token is the next token. What it looks like in the input tells whether an escape named half a character.
-func (s *strict) token(a at) (json.Token, error) {
-	before := s.dec.InputOffset()
-	tok, err := s.dec.Token()
-	if err != nil {
-		if endsEarly(s.data) {
-			return nil, at{object: a.object}.bad(nil, "the JSON ends too early")
-		}
-		return nil, at{object: a.object}.bad(nil, "not valid JSON: %s (at byte %d)", strings.TrimPrefix(err.Error(), "json: "), s.dec.InputOffset())
-	}
-	if text, ok := tok.(string); ok {
-		switch raw := s.data[before:s.dec.InputOffset()]; {
-		case strings.ContainsRune(text, utf8.RuneError) && !bytes.ContainsRune(raw, utf8.RuneError):
-			return nil, a.bad(text, "the text is not valid Unicode: half of a surrogate pair")
-		case strings.Contains(text, "\x00"):
-			return nil, a.bad(text, "the text has a NUL byte in it: take it out")
-		}
-	}
-	return tok, nil
-}
-
-func (s *strict) value(a at, t reflect.Type) error {
-	tok, err := s.token(a)
-	if err != nil {
-		return err
-	}
-	if tok == nil { // null: as if it were not there
-		if a.path == "" {
-			return a.bad(nil, "want a JSON object, not null")
-		}
-		return nil
-	}
-	for t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	if reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
-		return s.text(a, t, tok)
-	}
-	switch t.Kind() {
-	case reflect.Struct:
-		if tok != json.Delim('{') {
-			return wrongType(a, tok, "an object")
-		}
-		return s.object(a, t)
-	case reflect.Map:
-		if tok != json.Delim('{') {
-			return wrongType(a, tok, "an object")
-		}
-		return s.members(a, t.Elem())
-	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 {
-			return s.bytes(a, tok)
-		}
-		if tok != json.Delim('[') {
-			return wrongType(a, tok, "an array")
-		}
-		return s.elements(a, t.Elem())
-	}
-	return scalar(a, tok, t)
-}
-
-// object checks the fields of a struct.
-func (s *strict) object(a at, t reflect.Type) error {
-	fields := jsonFields(t)
-	seen := map[string]bool{}
-	for s.dec.More() {
-		tok, err := s.token(a)
+// scan applies the rules for which the decoder has no option. It returns where the first refused token begins, or else the length
+// of the data. Errors of syntax are left to the decoder, which stops at the same byte.
+func (s strict) scan() (end int, refusal error) {
+	dec := jsontext.NewDecoder(bytes.NewBuffer(s.data), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+	for {
+		start := int(dec.InputOffset())
+		container, count := dec.StackIndex(dec.StackDepth()) // In an object, names and values both count.
+		tok, err := dec.ReadToken()
 		if err != nil {
-			return err
+			return len(s.data), nil
 		}
-		name := spelled(tok.(string), fields)
-		ft, known := fields[name]
+
+		isName := container == '{' && count%2 == 0 && tok.Kind() == '"'
 		switch {
-		case !known:
-			name = clip(name)
-			why := fmt.Sprintf("unknown field %q: this version of Skein does not know it; take it out", name)
-			return a.field(name).refuse(errdefs.ErrInvalidArgument, "", why)
-		case seen[name]:
-			return a.field(name).refuse(errdefs.ErrInvalidArgument, "", "the field is given twice: give it once")
+		case start == 0 && tok.Kind() == 'n':
+			return start, s.root.bad(nil, "want a JSON object, not null")
+		case container == '[' && count == maxElements && tok.Kind() != ']':
+			return start, s.locate(dec.StackPointer().Parent()).invalid("", "more than %d elements", maxElements)
+		case isName && count == 2*maxElements:
+			return start, s.locate(dec.StackPointer().Parent()).invalid("", "more than %d names", maxElements)
 		}
-		seen[name] = true
-		if err := s.value(a.field(name), ft); err != nil {
-			return err
+
+		if fault := faultOfText(tok, s.data[start:dec.InputOffset()]); fault != "" {
+			pointer := dec.StackPointer()
+			if isName {
+				pointer = pointer.Parent()
+			}
+			return start, s.locate(pointer).bad(tok.String(), "%s", fault)
+		}
+		if dec.StackDepth() == 0 {
+			return len(s.data), nil
 		}
 	}
-	_, err := s.token(a)
-	return err
 }
 
-// spelled is the name as the type has it, whatever its case.
-func spelled(name string, fields map[string]reflect.Type) string {
-	if _, known := fields[name]; known {
-		return name
+// faultOfText says what is wrong with a token that was written as raw, or returns "". Both faults need an escape such as \ud800.
+func faultOfText(tok jsontext.Token, raw []byte) string {
+	if !bytes.Contains(raw, []byte(`\u`)) {
+		return ""
 	}
-	for known := range fields {
-		if strings.EqualFold(known, name) {
-			return known
-		}
+	switch text := tok.String(); {
+	case strings.ContainsRune(text, utf8.RuneError) && !bytes.ContainsRune(raw, utf8.RuneError):
+		return "the text is not valid Unicode: half of a surrogate pair"
+	case strings.Contains(text, "\x00"):
+		return "the text has a NUL byte in it: take it out"
 	}
-	return name
+	return ""
 }
 
-// members checks a map with names of the client's choice.
-func (s *strict) members(a at, t reflect.Type) error {
-	seen := map[string]bool{}
-	for s.dec.More() {
-		tok, err := s.token(a)
-		if err != nil {
-			return err
-		}
-		name := tok.(string)
-		if seen[name] {
-			return a.key(name).refuse(errdefs.ErrInvalidArgument, "", "the name is given twice: give it once")
-		}
-		if seen[name] = true; len(seen) > maxElements {
-			return a.refuse(errdefs.ErrInvalidArgument, "", fmt.Sprintf("more than %d names", maxElements))
-		}
-		if err := s.value(a.key(name), t); err != nil {
-			return err
-		}
+// explain words an error of the decoder. If scan has refused a token, the decoder's input ended there.
+func (s strict) explain(err, refusal error) error {
+	if mismatch, ok := errors.AsType[*json.SemanticError](err); ok {
+		return s.explainMismatch(mismatch)
 	}
-	_, err := s.token(a)
-	return err
+	syntax, ok := errors.AsType[*jsontext.SyntacticError](err)
+	if !ok { // There is no token at all.
+		syntax = &jsontext.SyntacticError{Err: io.ErrUnexpectedEOF}
+	}
+
+	l := s.locate(syntax.JSONPointer)
+	switch {
+	case l.isTooDeep: // The decoder reads all of "Name": [[[… before it sees that this is no text.
+		return l.invalid("", "want %s", wanted(l.typ))
+	case errors.Is(syntax, io.ErrUnexpectedEOF):
+		return cmp.Or(refusal, s.root.bad(nil, "the JSON ends too early"))
+	case !errors.Is(syntax, jsontext.ErrDuplicateName):
+		return s.root.bad(nil, "not valid JSON: %s (at byte %d)", syntax.Err, syntax.ByteOffset)
+	case s.locate(syntax.JSONPointer.Parent()).typ.Kind() == reflect.Map:
+		return l.invalid("", "the name is given twice: give it once")
+	}
+	return l.invalid("", "the field is given twice: give it once")
 }
 
-func (s *strict) elements(a at, t reflect.Type) error {
-	for i := 0; s.dec.More(); i++ {
-		if i == maxElements {
-			return a.refuse(errdefs.ErrInvalidArgument, "", fmt.Sprintf("more than %d elements", maxElements))
-		}
-		if err := s.value(a.index(i), t); err != nil {
-			return err
-		}
+// explainMismatch words the error for valid JSON that does not fit the type.
+func (s strict) explainMismatch(err *json.SemanticError) error {
+	l := s.locate(err.JSONPointer)
+	if errors.Is(err, json.ErrUnknownName) {
+		return l.invalid("", "unknown field %q: this version of Skein does not know it; take it out", clip(err.JSONPointer.LastToken()))
 	}
-	_, err := s.token(a)
-	return err
-}
 
-// bytes are base64 in JSON. They may be secret: an error says how many there are, not which.
-func (s *strict) bytes(a at, tok json.Token) error {
-	text, ok := tok.(string)
-	if !ok {
-		return wrongType(a, tok, "base64 text")
-	}
-	if _, err := base64.StdEncoding.DecodeString(text); err != nil {
-		return a.refuse(errdefs.ErrInvalidArgument, fmt.Sprintf(" (%d bytes)", len(text)), "not base64 in the standard alphabet with padding: "+err.Error())
-	}
-	return nil
-}
-
-// text are types with a syntax of their own: addresses, prefixes.
-func (s *strict) text(a at, t reflect.Type, tok json.Token) error {
-	text, ok := tok.(string)
-	if !ok {
-		return wrongType(a, tok, "text")
-	}
-	v := reflect.New(t).Interface().(encoding.TextUnmarshaler)
-	if err := v.UnmarshalText([]byte(text)); err != nil {
-		want := "an IP address"
-		if t == reflect.TypeFor[netip.Prefix]() {
-			want = "a subnet such as 10.1.0.0/16"
-		}
-		return a.bad(text, "want %s: %s", want, err)
-	}
-	return nil
-}
-
-// scalar checks a boolean, a number or a text.
-func scalar(a at, tok json.Token, t reflect.Type) error {
-	switch t.Kind() {
-	case reflect.Bool:
-		if _, ok := tok.(bool); !ok {
-			return wrongType(a, tok, "true or false")
-		}
-	case reflect.String:
-		if _, ok := tok.(string); !ok {
-			return wrongType(a, tok, "text")
-		}
-	case reflect.Int, reflect.Int64, reflect.Int32, reflect.Int16, reflect.Int8:
-		low, high := int64(math.MinInt64)>>(64-t.Bits()), int64(math.MaxInt64)>>(64-t.Bits())
-		want := fmt.Sprintf("a whole number from %d to %d", low, high)
-		n, ok := tok.(json.Number)
-		if !ok {
-			return wrongType(a, tok, want)
-		}
-		if _, err := strconv.ParseInt(n.String(), 10, t.Bits()); err != nil {
-			return a.refuse(errdefs.ErrInvalidArgument, " = "+clip(n.String()), "want "+want)
-		}
-	case reflect.Uint, reflect.Uint64, reflect.Uint32, reflect.Uint16, reflect.Uint8:
-		want := fmt.Sprintf("a whole number from 0 to %d", uint64(math.MaxUint64)>>(64-t.Bits()))
-		n, ok := tok.(json.Number)
-		if !ok {
-			return wrongType(a, tok, want)
-		}
-		if _, err := strconv.ParseUint(n.String(), 10, t.Bits()); err != nil {
-			return a.refuse(errdefs.ErrInvalidArgument, " = "+clip(n.String()), "want "+want)
-		}
-	case reflect.Float32, reflect.Float64:
-		n, ok := tok.(json.Number)
-		if !ok {
-			return wrongType(a, tok, "a number")
-		}
-		if _, err := strconv.ParseFloat(n.String(), t.Bits()); err != nil {
-			return a.refuse(errdefs.ErrInvalidArgument, " = "+clip(n.String()), "want a number of at most "+strconv.Itoa(t.Bits())+" bits")
-		}
-	default:
-		panic("no rule for fields of type " + t.String())
-	}
-	return nil
-}
-
-func wrongType(a at, tok json.Token, want string) error {
-	have := ""
-	switch v := tok.(type) {
-	case json.Delim:
+	tok, _ := jsontext.NewDecoder(bytes.NewBuffer(s.data[err.ByteOffset:]), strictOptions).ReadToken()
+	have, want := clip(tok.String()), wanted(l.typ)
+	switch kind := tok.Kind(); {
+	case kind == '{':
 		have = "an object"
-		if v == '[' {
-			have = "an array"
-		}
-	case json.Number:
-		have = clip(v.String())
-	case string:
-		have = shorten(v)
-	default:
-		have = fmt.Sprint(v)
+	case kind == '[':
+		have = "an array"
+	case kind == '"' && l.typ == bytesType: // They may be secret, so say how many there are, and not which.
+		return l.invalid(fmt.Sprintf(" (%d bytes)", len(tok.String())), "not base64 in the standard alphabet with padding: %s", err.Err)
+	case kind == '"' && l.typ == addressType:
+		return l.bad(tok.String(), "want an IP address: %s", err.Err)
+	case kind == '"' && l.typ == subnetType:
+		return l.bad(tok.String(), "want a subnet such as 10.1.0.0/16: %s", err.Err)
+	case kind == '"':
+		have = shorten(tok.String())
+	case kind == '0' && reflect.Zero(l.typ).CanFloat():
+		want = fmt.Sprintf("a number of at most %d bits", l.typ.Bits())
 	}
-	return a.refuse(errdefs.ErrInvalidArgument, " = "+have, "want "+want)
+	return l.invalid(" = "+have, "want %s", want)
+}
+
+// wanted describes the JSON that a type takes.
+func wanted(t reflect.Type) string {
+	switch zero := reflect.Zero(t); {
+	case t.Kind() == reflect.String, t == addressType, t == subnetType:
+		return "text"
+	case t == bytesType:
+		return "base64 text"
+	case t.Kind() == reflect.Bool:
+		return "true or false"
+	case t.Kind() == reflect.Slice:
+		return "an array"
+	case zero.CanInt():
+		return fmt.Sprintf("a whole number from %d to %d", int64(math.MinInt64)>>(64-t.Bits()), int64(math.MaxInt64)>>(64-t.Bits()))
+	case zero.CanUint():
+		return fmt.Sprintf("a whole number from 0 to %d", uint64(math.MaxUint64)>>(64-t.Bits()))
+	case zero.CanFloat():
+		return "a number"
+	}
+	return "an object"
+}
+
+// location is where a JSON pointer leads in a type.
+type location struct {
+	at
+	typ       reflect.Type
+	isTooDeep bool // The pointer goes on into a value that has no parts, such as a text.
+}
+
+func (l location) invalid(value, format string, args ...any) error {
+	return l.refuse(errdefs.ErrInvalidArgument, value, fmt.Sprintf(format, args...))
+}
+
+// locate turns a pointer such as /tasktemplate/Networks/0/DriverOpts/a into the path TaskTemplate.Networks[0].DriverOpts["a"].
+func (s strict) locate(pointer jsontext.Pointer) location {
+	l := location{at: s.root, typ: s.typ.Elem()}
+	for step := range pointer.Tokens() {
+		switch kind := l.typ.Kind(); {
+		case kind == reflect.Map:
+			l.at, l.typ = l.key(step), l.typ.Elem()
+		case kind == reflect.Slice && l.typ != bytesType:
+			l.path, l.typ = l.path+"["+clip(step)+"]", l.typ.Elem()
+		case kind == reflect.Struct && l.typ != addressType && l.typ != subnetType:
+			name, typ := fieldOf(l.typ, step)
+			l.at, l.typ = l.field(name), typ
+		default:
+			l.isTooDeep = true
+			return l
+		}
+
+		for l.typ.Kind() == reflect.Pointer {
+			l.typ = l.typ.Elem()
+		}
+	}
+	return l
+}
+
+// fieldOf returns a field's name as the struct spells it, and its type. An unknown field counts as text, so a path ends there.
+func fieldOf(t reflect.Type, name string) (string, reflect.Type) {
+	for _, f := range reflect.VisibleFields(t) {
+		tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		isInlined := f.Anonymous && tag == ""
+		if spelled := cmp.Or(tag, f.Name); f.IsExported() && !isInlined && strings.EqualFold(spelled, name) {
+			return spelled, f.Type
+		}
+	}
+	return clip(name), reflect.TypeFor[string]()
 }
 
 func clip(s string) string { return printable.Cut(s, shownBytes) }
-
-// jsonFields are a struct's fields by their names in JSON, those of embedded structs among them.
-func jsonFields(t reflect.Type) map[string]reflect.Type {
-	out := map[string]reflect.Type{}
-	for _, f := range reflect.VisibleFields(t) {
-		tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if f.Anonymous && tag == "" || !f.IsExported() || tag == "-" || len(f.Index) > 1 && hidden(t, f) {
-			continue
-		}
-		out[cmp.Or(tag, f.Name)] = f.Type
-	}
-	return out
-}
-
-// hidden reports whether a field belongs to an embedded struct that is a field of its own in JSON.
-func hidden(t reflect.Type, f reflect.StructField) bool {
-	outer := t.FieldByIndex(f.Index[:len(f.Index)-1])
-	tag, _, _ := strings.Cut(outer.Tag.Get("json"), ",")
-	return tag != ""
-}
