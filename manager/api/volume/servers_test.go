@@ -72,6 +72,8 @@ func TestServerOf(t *testing.T) {
 		m.VolumeOptions = &mount.VolumeOptions{DriverConfig: &mount.Driver{Options: options}}
 		return m
 	}
+	withSubpath := named(data)
+	withSubpath.VolumeOptions = &mount.VolumeOptions{Subpath: "shop"}
 
 	for _, test := range []struct {
 		name, image string
@@ -81,6 +83,7 @@ func TestServerOf(t *testing.T) {
 	}{
 		{name: "a volume", image: "postgres", mount: named(data), want: "pg"},
 		{name: "a volume above the files", image: "postgres", mount: named("/var/lib/postgresql/"), want: "pg/data"},
+		{name: "a subpath of a volume", image: "postgres", mount: withSubpath, want: "pg/shop"},
 		{name: "a volume beside them", image: "postgres", mount: named(data + "-dumps")},
 		{name: "an anonymous volume", image: "postgres", mount: mount.Mount{Type: mount.TypeVolume, Target: data}},
 		{name: "a bind", image: "postgres", mount: mount.Mount{Type: mount.TypeBind, Source: "/srv/pg/", Target: data}, want: "/srv/pg"},
