@@ -32,6 +32,17 @@ func TestChangesHaveAlignedPaths(t *testing.T) {
 		{name: "the first is removed", before: withContainer(`"Groups":["a","b"]`), after: withContainer(`"Groups":["b"]`), want: "Groups[1] a → "},
 		{name: "one is put first", before: withContainer(`"Groups":["b"]`), after: withContainer(`"Groups":["a","b"]`), want: "Groups[0]  → a"},
 		{name: "another order", before: withContainer(`"Groups":["a","b"]`), after: withContainer(`"Groups":["b","a"]`), want: "Groups  → (another order)"},
+		{
+			name:   "another order beside an edit of the list",
+			before: withContainer(`"Groups":["a","b"]`), after: withContainer(`"Groups":["b","a","c"]`),
+			want: "…Groups  → (another order)",
+		},
+		{
+			name:   "another order of a sorted list beside an edit of another field",
+			before: `{"EndpointSpec":{"Ports":[{"TargetPort":80},{"TargetPort":81}]}}`,
+			after:  `{"Labels":{"a":"b"},"EndpointSpec":{"Ports":[{"TargetPort":81},{"TargetPort":80}]}}`,
+			want:   "…EndpointSpec.Ports  → (another order)",
+		},
 		{name: "a command", before: withContainer(`"Args":["a","b"]`), after: withContainer(`"Args":["b"]`), want: "Args[0] a → b; Args[1] b → "},
 		{name: "a variable", before: withContainer(`"Env":["A=1"]`), after: withContainer(`"Env":["B=","A=1"]`), want: `Env.B  → ""`},
 		{name: "a variable in a history", before: withContainer(`"Env":["A=1"]`), after: withContainer(`"Env":["B=","A=1"]`), isHistory: true, want: "Env[0]  → B="},
