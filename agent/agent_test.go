@@ -297,8 +297,7 @@ func TestGapBeginsANewSession(t *testing.T) {
 		},
 	}
 	start(t, script, []string{"m"}, func(a *agent.Agent, m *managers, exec *tasktest.Executor) {
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		if len(hellos) != 2 || !a.Status().Connected {
 			t.Fatalf("%d hellos, status %+v", len(hellos), a.Status())
 		}

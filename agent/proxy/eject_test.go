@@ -77,8 +77,7 @@ func (f *farm) visit(behave behaviour, paths ...string) {
 		o := outcome{kind: kindOf(httptest.NewRequest(http.MethodGet, path, nil)), began: time.Now()}
 		o.result, o.took = behave(int(b.revision), path)
 		requests.Go(func() { f.end(b, o) })
-		time.Sleep(100 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(100 * time.Millisecond)
 	}
 	requests.Wait()
 }

@@ -300,16 +300,14 @@ func TestOnlyOwnTasksAreReported(t *testing.T) {
 			&api.TaskReport{TaskId: tasks[0], State: uint32(api.TaskOrphaned)}, // not an agent's to say
 			&api.TaskReport{TaskId: tasks[0], State: 513},                      // no such state
 		)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		for _, id := range tasks {
 			if got := l.task(id).State; got != api.TaskAssigned {
 				t.Errorf("task is %s", got)
 			}
 		}
 		p.report(&api.TaskReport{TaskId: tasks[0], State: uint32(api.TaskFailed), Err: strings.Repeat("é", 1<<20), NodeId: id("w2")})
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if got := l.task(tasks[0]); got.State != api.TaskFailed || len(got.Status.Err) > 5000 || got.Status.NodeId != id("w1") {
 			t.Errorf("task is %s, error of %d bytes, told by %s", got.State, len(got.Status.Err), got.Status.NodeId)
 		}

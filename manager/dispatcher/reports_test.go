@@ -16,8 +16,7 @@ func TestStoredErrorIsSafeToPrint(t *testing.T) {
 		defer p.cancel()
 		assigned(p)
 		p.report(&api.TaskReport{TaskId: task, State: uint32(api.TaskFailed), Err: "\x1b[2Jno\nanswer from pg://shop:hunter2@db"})
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		got, want := l.task(task).Status.Err, `\x1b[2Jno\nanswer from pg://shop:(hidden)@db`
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -34,8 +33,7 @@ func TestActivityHidesCredentials(t *testing.T) {
 		assigned(p)
 
 		p.report(&api.TaskReport{TaskId: task, State: uint32(api.TaskStarting), Message: "no answer from pg://shop:hunter2@db"})
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 
 		got, want := l.front.Current().SoftState(task).GetMessage(), "no answer from pg://shop:(hidden)@db"
 		if got != want {

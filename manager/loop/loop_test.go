@@ -155,8 +155,7 @@ func TestRun(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- loop.Run(ctx, st, c) }()
-		time.Sleep(2 * time.Hour)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Hour)
 		if _, _, err := st.Batch(ctx, []*api.Txn{node("a"), node("b")}); err != nil {
 			t.Fatal(err)
 		}

@@ -24,8 +24,7 @@ func TestPoolInABurst(t *testing.T) {
 		}
 		take := func(after time.Duration, ready bool) {
 			t.Helper()
-			time.Sleep(after)
-			synctest.Wait()
+			synctest.Sleep(after)
 			g := p.take(r)
 			if (g != nil) != ready {
 				t.Errorf("after %v: group %v, want one: %t", after, g, ready)

@@ -168,8 +168,7 @@ func TestWatchListeners(t *testing.T) {
 					}
 				}()
 
-				time.Sleep(tt.after)
-				synctest.Wait()
+				synctest.Sleep(tt.after)
 				if got := c.listeners.of("t").GetPorts(); !slices.Equal(got, tt.want) || tt.server.looks > tt.mostLooks {
 					t.Errorf("found %v in %d looks, want %v in at most %d", got, tt.server.looks, tt.want, tt.mostLooks)
 				}

@@ -29,8 +29,7 @@ type timeline struct {
 func newTimeline() *timeline { return &timeline{start: time.Now(), cuts: map[int]time.Duration{}} }
 
 func (l *timeline) advanceTo(at time.Duration) {
-	time.Sleep(at - time.Since(l.start))
-	synctest.Wait()
+	synctest.Sleep(at - time.Since(l.start))
 }
 
 func (l *timeline) open(kind Kind) *Response {

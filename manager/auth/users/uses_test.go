@@ -37,8 +37,7 @@ func TestAUseIsWrittenOnceAndHoldsUpNoRequest(t *testing.T) {
 		synctest.Wait()
 
 		proposer.SetError(nil)
-		time.Sleep(retryUseAfter)
-		synctest.Wait()
+		synctest.Sleep(retryUseAfter)
 		st.View(func(tx store.ReadTx) {
 			if got := tokensInUse.Names(tx, ""); !slices.Equal(got, []string{token.Id}) {
 				t.Errorf("in use: %q, want only %s", got, token.Id)

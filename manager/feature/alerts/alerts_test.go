@@ -117,8 +117,7 @@ func (w *world) work(length time.Duration) []string {
 		}
 		w.requests.Add(10)
 		w.failed.Add(w.failing.Load())
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 	}
 	cancel()
 	all.Wait()

@@ -91,8 +91,7 @@ func (c *updatingCluster) write() {
 	storetest.Commit(c.t, c.store, &api.Change{Kind: &api.Change_PutService{PutService: record}})
 
 	for range 60 {
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 
 		var reports []*api.Change
 		c.store.View(func(tx store.ReadTx) {

@@ -146,8 +146,7 @@ func (w *world) report(id string, state api.TaskState, why reason.Code) {
 func (w *world) pass(d time.Duration) {
 	for range d / time.Second {
 		w.mu.Unlock()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		w.mu.Lock()
 		var tasks []*store.Task
 		w.Store.View(func(tx store.ReadTx) { tasks = tx.Tasks() })

@@ -101,8 +101,7 @@ func (c *cluster) elect() {
 
 func (c *cluster) pass(d time.Duration) {
 	for range d / time.Second {
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 
 		var reports []*api.Change
 		events := map[string]bool{}

@@ -405,8 +405,7 @@ func (w *world) eventually(what string, bound time.Duration, f func() bool) time
 		if time.Since(began) > bound {
 			w.t.Fatalf("%s: not within %v", what, bound)
 		}
-		time.Sleep(10 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Millisecond)
 	}
 	return time.Since(began)
 }

@@ -291,8 +291,7 @@ func (c *cluster) eventually(what string, bound time.Duration, f func() bool) ti
 		if time.Since(began) > bound {
 			c.t.Fatalf("%s: not within %v", what, bound)
 		}
-		time.Sleep(5 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Millisecond)
 	}
 	return time.Since(began)
 }

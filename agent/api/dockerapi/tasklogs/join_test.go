@@ -80,8 +80,7 @@ func TestLongLinesAreJoined(t *testing.T) {
 				defer cancel()
 				node.cutAfter = string(node.log[0].Line)
 				go Follow(ctx, recordingConfig(node, &followed), Subject{Tasks: tasks, List: node.list})
-				time.Sleep(time.Minute)
-				synctest.Wait()
+				synctest.Sleep(time.Minute)
 				check("a follower whose read is cut", followed)
 
 				cancel()
