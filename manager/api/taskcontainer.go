@@ -41,8 +41,8 @@ func IsContainerID(ref string) bool {
 
 // TaskOfName returns the task that a container's name, SERVICE.SLOT.TASK, ends with, or "".
 func TaskOfName(name string) string {
-	if i := strings.LastIndexByte(name, '.'); i > 0 && ValidID(name[i+1:]) {
-		return name[i+1:]
+	if slot, task, _ := strings.CutLast(name, "."); slot != "" && ValidID(task) {
+		return task
 	}
 	return ""
 }

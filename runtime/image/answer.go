@@ -103,11 +103,11 @@ func (b *boundedBody) Read(p []byte) (int, error) {
 
 // isManifestPath looks at the last part but one: repositories may have parts called "manifests", too.
 func isManifestPath(path string) bool {
-	i := strings.LastIndexByte(path, '/')
-	return i > 0 && strings.HasSuffix(path[:i], "/manifests")
+	parent, _, _ := strings.CutLast(path, "/")
+	return strings.HasSuffix(parent, "/manifests")
 }
 
 func isBlobPath(path string) bool {
-	i := strings.LastIndexByte(path, '/')
-	return i > 0 && (strings.HasSuffix(path[:i], "/blobs") || strings.Contains(path, "/blobs/uploads/"))
+	parent, _, _ := strings.CutLast(path, "/")
+	return strings.HasSuffix(parent, "/blobs") || strings.Contains(path, "/blobs/uploads/")
 }

@@ -37,16 +37,12 @@ type verbs map[string]handler
 // byVerb splits {rest...} into {id} and a verb.
 func byVerb(v verbs) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		rest := r.PathValue("rest")
-		i := strings.LastIndexByte(rest, '/')
-		if i <= 0 {
+		id, verb, hasVerb := strings.CutLast(r.PathValue("rest"), "/")
+		next, ok := v[verb]
+		if id == "" || !hasVerb || !ok {
 			return errkind.NotFound("page not found")
 		}
-		next, ok := v[rest[i+1:]]
-		if !ok {
-			return errkind.NotFound("page not found")
-		}
-		r.SetPathValue("id", rest[:i])
+		r.SetPathValue("id", id)
 		return next(w, r)
 	}
 }

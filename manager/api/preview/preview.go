@@ -114,11 +114,10 @@ func StackOf(of, name string) string { return of + separator + Name(name) }
 
 // Split is the inverse of StackOf.
 func Split(stack string) (of, name string, ok bool) {
-	i := strings.LastIndex(stack, separator)
-	if i <= 0 {
+	of, name, ok = strings.CutLast(stack, separator)
+	if !ok || of == "" {
 		return "", "", false
 	}
-	of, name = stack[:i], stack[i+len(separator):]
 	return of, name, name != "" && Name(name) == name
 }
 

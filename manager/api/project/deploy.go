@@ -130,10 +130,10 @@ func ID(stack string, revision uint64) string { return stack + "." + strconv.For
 
 // ParseID is the inverse of ID. The revision is 0 for what is no id.
 func ParseID(id string) (stack string, revision uint64) {
-	i := strings.LastIndexByte(id, '.')
-	revision, err := strconv.ParseUint(id[i+1:], 10, 64)
-	if i < 0 || err != nil {
+	stack, number, _ := strings.CutLast(id, ".")
+	revision, err := strconv.ParseUint(number, 10, 64)
+	if err != nil {
 		return "", 0
 	}
-	return id[:i], revision
+	return stack, revision
 }

@@ -38,12 +38,12 @@ func RefuseMisplacedPorts(labels, former map[string]string) error {
 func (r *Route) takePortFromPath() (path string, found bool) {
 	segments := strings.Split(r.Path, "/")
 	for i, segment := range segments {
-		colon := strings.LastIndex(segment, ":")
-		if colon < 0 || r.setPort(segment[colon+1:]) != nil {
+		name, port, ok := strings.CutLast(segment, ":")
+		if !ok || r.setPort(port) != nil {
 			continue
 		}
 
-		segments[i] = segment[:colon]
+		segments[i] = name
 		if segments[i] == "" {
 			segments = slices.Delete(segments, i, i+1)
 		}

@@ -15,11 +15,11 @@ import (
 // SplitLabel reads GROUP.VOLUME.KEY.
 func SplitLabel(label, group string) (volume, key string, ok bool) {
 	rest, ours := strings.CutPrefix(label, group+".")
-	dot := strings.LastIndexByte(rest, '.')
-	if !ours || dot < 1 {
+	volume, key, ok = strings.CutLast(rest, ".")
+	if !ours || !ok || volume == "" {
 		return "", "", false
 	}
-	return rest[:dot], rest[dot+1:], true
+	return volume, key, true
 }
 
 // KeyEnabled with the value "off" is how a file ends the backups or the standby copy of a volume.
