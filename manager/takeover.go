@@ -103,7 +103,7 @@ func (m *Manager) modernize(ctx context.Context) error {
 	}
 
 	err = migrate.Run(ctx, m.store)
-	if incomplete := new(migrate.IncompleteError); errors.As(err, &incomplete) {
+	if _, ok := errors.AsType[*migrate.IncompleteError](err); ok {
 		m.log.Error("some stored objects keep an old format, and the next leader tries them again", "err", err)
 		return nil
 	}

@@ -153,8 +153,7 @@ func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 // markFailed writes why a start did not become a run. A container that never ran stays "created", as docker shows it.
 func (e *Engine) markFailed(c *containers.Entry, cause error) {
 	code := 128
-	var failed errkind.NotExecuted
-	if errors.As(cause, &failed) {
+	if failed, ok := errors.AsType[errkind.NotExecuted](cause); ok {
 		code = failed.Code
 	}
 	err := c.FailStart(func(r *record.Container) {

@@ -202,8 +202,7 @@ func TestModeHostPorts(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = ctl.Start(t.Context())
-		var fatal task.Fatal
-		if want == "" && err != nil || want != "" && (!errors.As(err, &fatal) || !strings.Contains(err.Error(), want)) {
+		if _, isFatal := errors.AsType[task.Fatal](err); want == "" && err != nil || want != "" && (!isFatal || !strings.Contains(err.Error(), want)) {
 			t.Errorf("port %d: %v, want %q", port, err, want)
 		}
 	}

@@ -352,8 +352,7 @@ func (w *worker) ended(exit Exit) stage {
 
 // fail ends a task that could not be brought to run.
 func (w *worker) fail(err error) stage {
-	var fatal Fatal
-	if errors.As(err, &fatal) && w.state() <= api.TaskPreparing {
+	if _, ok := errors.AsType[Fatal](err); ok && w.state() <= api.TaskPreparing {
 		w.report(api.TaskRejected, "rejected", err)
 		return nil
 	}
@@ -397,8 +396,7 @@ func (w *worker) attempt(ctx context.Context, f func(context.Context) error) err
 	deadline := time.Now().Add(prepareBound)
 	for tries := 0; ; tries++ {
 		err := w.step(ctx, f)
-		var fatal Fatal
-		if err == nil || errors.As(err, &fatal) || w.stopDue() || ctx.Err() != nil {
+		if _, isFatal := errors.AsType[Fatal](err); err == nil || isFatal || w.stopDue() || ctx.Err() != nil {
 			return err
 		}
 		delay := retryPause(tries)

@@ -136,16 +136,14 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writ
 	if err == nil {
 		return 0
 	}
-	var sig signalError
-	if errors.As(context.Cause(ctx), &sig) && errors.Is(err, context.Canceled) {
+	if sig, ok := errors.AsType[signalError](context.Cause(ctx)); ok && errors.Is(err, context.Canceled) {
 		return 128 + int(sig)
 	}
 	if text := err.Error(); text != "" {
 		text = printable.Text(ourWords(hideQuotedValues(text)))
 		fmt.Fprintln(output.Wrapped(stderr), text)
 	}
-	var st dockercli.StatusError
-	if errors.As(err, &st) && st.StatusCode != 0 {
+	if st, ok := errors.AsType[dockercli.StatusError](err); ok && st.StatusCode != 0 {
 		return st.StatusCode
 	}
 	return 1

@@ -78,8 +78,7 @@ func (s *shell) run(args ...string) int {
 	cmd.WaitDelay = 20 * time.Second
 	err := cmd.Run()
 	s.out, s.err = out.String(), errs.String()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
+	if _, hasExited := errors.AsType[*exec.ExitError](err); err != nil && !hasExited {
 		s.t.Fatal(err)
 	}
 	return cmd.ProcessState.ExitCode()

@@ -48,8 +48,7 @@ func (a AtRest) Load(st *store.Store) (Extent, error) {
 	if err == nil {
 		err = a.replay(st, &e)
 	}
-	var level *store.LevelError
-	if errors.As(err, &level) {
+	if level, ok := errors.AsType[*store.LevelError](err); ok {
 		return e, level
 	}
 	if err != nil {
@@ -80,8 +79,7 @@ func restoreNewest(snaps *snapshots, st *store.Store) (e Extent, err error) {
 		if err == nil {
 			err = errors.Join(st.Restore(r), r.Close())
 		}
-		var level *store.LevelError
-		if errors.As(err, &level) {
+		if level, ok := errors.AsType[*store.LevelError](err); ok {
 			return e, level
 		}
 		if err == nil {

@@ -17,8 +17,7 @@ type machine struct{ n *Node }
 func (m *machine) Apply(l *raft.Log) any {
 	results := m.n.cfg.Store.Apply(l.Index, l.Data)
 	if len(results) == 1 {
-		var level *store.LevelError
-		if errors.As(results[0], &level) {
+		if level, ok := errors.AsType[*store.LevelError](results[0]); ok {
 			m.n.die(ExitTooOld, level)
 		}
 	}
@@ -49,8 +48,7 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	in := &counter{r: r}
 	err := m.n.cfg.Store.Restore(in)
-	var level *store.LevelError
-	if errors.As(err, &level) {
+	if level, ok := errors.AsType[*store.LevelError](err); ok {
 		m.n.die(ExitTooOld, level)
 	}
 	if err != nil {

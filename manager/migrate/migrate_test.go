@@ -93,8 +93,7 @@ func TestSkippedDocumentHoldsUpNothingAndIsRetried(t *testing.T) {
 
 			err := runSteps(t.Context(), s, both)
 
-			var incomplete *IncompleteError
-			if !errors.As(err, &incomplete) || !strings.Contains(err.Error(), "damaged") {
+			if _, ok := errors.AsType[*IncompleteError](err); !ok || !strings.Contains(err.Error(), "damaged") {
 				t.Fatalf("got %v, want an IncompleteError that names the document", err)
 			}
 			wantDocument(t, s, "notes/later", `{"New":"b"}`)
@@ -121,8 +120,7 @@ func TestErrorOfTheLogEndsTheRun(t *testing.T) {
 
 	err := runSteps(t.Context(), s, []step{renameField("notes")})
 
-	var incomplete *IncompleteError
-	if !errors.Is(err, noLeader) || errors.As(err, &incomplete) {
+	if _, isIncomplete := errors.AsType[*IncompleteError](err); !errors.Is(err, noLeader) || isIncomplete {
 		t.Fatalf("got %v, want the error of the log", err)
 	}
 

@@ -270,8 +270,7 @@ func TestPartialPlacement(t *testing.T) {
 	c.do(createTask("s1", 1, 1, "", 1), createTask("s1", 1, 2, "", 1))
 	a, b := api.TaskID("s1", 1, "", 1), api.TaskID("s1", 2, "", 1)
 	err := c.try(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{a, b, "gone"}, NodeIds: []string{"n1", "n1", "n1"}}}})
-	var partial *store.PartialError
-	if !errors.As(err, &partial) || len(partial.Items) != 2 || !errdefs.IsConflict(partial.Items[0].Err) || !errdefs.IsNotFound(partial.Items[1].Err) {
+	if partial, ok := errors.AsType[*store.PartialError](err); !ok || len(partial.Items) != 2 || !errdefs.IsConflict(partial.Items[0].Err) || !errdefs.IsNotFound(partial.Items[1].Err) {
 		t.Fatalf("got %v", err)
 	}
 	if k := c.task(a); k.State != api.TaskAssigned {

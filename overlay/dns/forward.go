@@ -150,8 +150,7 @@ func ask(ctx context.Context, c *dns.Conn, q *dns.Msg, again bool) (*dns.Msg, er
 			if again && errors.Is(err, os.ErrDeadlineExceeded) {
 				break
 			}
-			var lost net.Error
-			if err != nil && (!again || errors.As(err, &lost)) {
+			if _, isLost := errors.AsType[net.Error](err); err != nil && (!again || isLost) {
 				return nil, err
 			}
 			if err == nil && answers(m, q) { // anything else was made up by somebody

@@ -157,8 +157,7 @@ func TestBatchErrors(t *testing.T) {
 	_, c := testNS(t)
 	msgs := []Message{AddAddr(1, netip.MustParsePrefix("10.1.0.1/32")), AddAddr(999, netip.MustParsePrefix("10.1.0.2/32")), AddAddr(1, netip.MustParsePrefix("10.1.0.3/32"))}
 	err := c.Do(msgs)
-	var me *MessageError
-	if !errors.As(err, &me) || me.Index != 1 || !errors.Is(err, unix.ENODEV) {
+	if me, ok := errors.AsType[*MessageError](err); !ok || me.Index != 1 || !errors.Is(err, unix.ENODEV) {
 		t.Fatalf("got %v, want ENODEV for request 1", err)
 	}
 	addrs, err := c.Addrs()

@@ -98,8 +98,7 @@ func (c *chrootStep) Exec(ctx context.Context, p build.Process) (int, error) {
 }
 
 func exitCode(err error) (int, error) {
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		if s := exit.Sys().(syscall.WaitStatus); s.Signaled() {
 			return 128 + int(s.Signal()), nil
 		}

@@ -220,13 +220,11 @@ func temporary(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return false
 	}
-	var status remoteerrors.ErrUnexpectedStatus
-	if errors.As(err, &status) {
+	if status, ok := errors.AsType[remoteerrors.ErrUnexpectedStatus](err); ok {
 		return status.StatusCode >= 500 || status.StatusCode == http.StatusTooManyRequests || status.StatusCode == http.StatusRequestTimeout
 	}
 	// Timeouts are not among these: the client below has made several attempts already.
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op != "dial" && !op.Timeout() {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op != "dial" && !op.Timeout() {
 		return true // a connection that was there broke
 	}
 	switch {

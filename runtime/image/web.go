@@ -180,8 +180,7 @@ func speaksPlainHTTP(err error, host string) bool {
 	if strings.Contains(err.Error(), errPlainHTTP.Error()) {
 		return true
 	}
-	var tlsErr tls.RecordHeaderError
-	if errors.As(err, &tlsErr) && string(tlsErr.RecordHeader[:]) == "HTTP/" {
+	if tlsErr, ok := errors.AsType[tls.RecordHeaderError](err); ok && string(tlsErr.RecordHeader[:]) == "HTTP/" {
 		return true
 	}
 	var op *net.OpError

@@ -212,8 +212,7 @@ func onOwnThread(f func() error) error {
 
 // failure is an error as the child would report it.
 func failure(op string, err error) error {
-	var errno unix.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[unix.Errno](err); ok {
 		return &zygote.Failure{Op: op, Errno: errno}
 	}
 	return fmt.Errorf("%s: %w", op, err)

@@ -322,8 +322,7 @@ func (c *container) setupError(err error) error {
 	if errors.Is(err, zygote.ErrGone) && c.group.OOMKills() > 0 {
 		return fmt.Errorf("set-up: the memory limit of the container leaves too little for a process to start: raise it: %w: %w", err, errdefs.ErrInvalidArgument)
 	}
-	var f *zygote.Failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*zygote.Failure](err); ok {
 		switch f.Errno {
 		case unix.ENOENT, unix.ENOTDIR, unix.EINVAL, unix.ELOOP, unix.EEXIST:
 			return fmt.Errorf("set-up: %w: %w", err, errdefs.ErrInvalidArgument)

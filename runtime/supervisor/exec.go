@@ -121,9 +121,8 @@ func (c *container) spawnExec(p *runtime.Process, init *process) (pid int, err e
 		err = c.joined(pid, init)
 	}
 	if err != nil {
-		start.release() // whatever waits at the gate ends
-		var f *zygote.Failure
-		if !errors.As(err, &f) { // there may be a child that nobody knows
+		start.release()                                        // whatever waits at the gate ends
+		if _, ok := errors.AsType[*zygote.Failure](err); !ok { // there may be a child that nobody knows
 			c.srv.orphans.always()
 		}
 		return 0, c.setupError(err)

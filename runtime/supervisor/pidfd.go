@@ -46,8 +46,7 @@ func sendSignal(f *os.File, sig int) error {
 		return os.ErrProcessDone
 	}
 	err := control(f, func(fd int) error { return unix.PidfdSendSignal(fd, unix.Signal(sig), nil, 0) })
-	var errno unix.Errno
-	if err != nil && (!errors.As(err, &errno) || errno == unix.ESRCH) { // gone, or its handle closed already
+	if errno, ok := errors.AsType[unix.Errno](err); err != nil && (!ok || errno == unix.ESRCH) { // gone, or its handle closed already
 		return os.ErrProcessDone
 	}
 	return err

@@ -113,8 +113,7 @@ func (b *bench) removeStack(ctx context.Context, stack string) error {
 
 // exitCodeOf takes the error of a command. It passes on only one that is no exit code.
 func exitCodeOf(err error) (int, error) {
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && exit.Exited() {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
 		return exit.ExitCode(), nil
 	}
 	return 0, err

@@ -164,8 +164,7 @@ func command(timeout time.Duration, name string, args ...string) (string, int, e
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.WaitDelay = 2 * time.Second
 	b, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && ctx.Err() == nil {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil {
 		return string(b), exit.ExitCode(), nil
 	}
 	if ctx.Err() != nil {

@@ -157,8 +157,7 @@ func lookupGroup(group string) (int, error) {
 		return gid, nil
 	}
 	g, err := user.LookupGroup(group)
-	var unknown user.UnknownGroupError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[user.UnknownGroupError](err); ok {
 		return -1, nil // as docker does: only the owner may use the socket then
 	}
 	if err != nil {

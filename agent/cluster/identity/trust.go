@@ -183,8 +183,7 @@ func verifyPeer(t *trust, certs []*x509.Certificate, usage x509.ExtKeyUsage, rol
 
 // explained says what is wrong with the other side's certificate, and what to do.
 func explained(leaf *x509.Certificate, err error) error {
-	var invalid x509.CertificateInvalidError
-	if errors.As(err, &invalid) && invalid.Reason == x509.Expired {
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		err := errkind.Unauthenticated("the other side's certificate is good from %s to %s, and this node's clock says %s: one of the clocks is wrong, or that node was away too long: a manager renews its own certificate, a worker must leave and join again",
 			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
 		return reason.CertificateExpired.Mark(err)

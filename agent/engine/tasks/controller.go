@@ -168,8 +168,7 @@ func (t *controller) Start(ctx context.Context) error {
 		}
 	}
 	err = t.throttle.do(ctx, func() error { return t.Engine.ContainerStart(ctx, r.ID) })
-	var failed errkind.NotExecuted
-	if errors.As(err, &failed) {
+	if _, ok := errors.AsType[errkind.NotExecuted](err); ok {
 		return task.Fatal{Err: err}
 	}
 	if errors.Is(err, dockerapi.ErrNotModified) {

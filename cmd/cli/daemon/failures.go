@@ -41,10 +41,9 @@ func shortHost(host string) string {
 
 func (a attempt) cause() string {
 	text := a.err.Error()
-	var ofSSH *remote.Error
 	if errors.Is(a.err, remote.ErrHostKeyChanged) {
 		text = "its host key has changed"
-	} else if errors.As(a.err, &ofSSH) {
+	} else if ofSSH, ok := errors.AsType[*remote.Error](a.err); ok {
 		text = ofSSH.Detail
 	}
 	cause, _, _ := strings.Cut(text, "\n")
@@ -66,8 +65,7 @@ func (s search) acceptCommand(host string) string {
 // failure words the result of a search that has found nothing.
 func (s search) failure(all []attempt) *connectError {
 	home := all[0]
-	var refused refusal
-	if errors.As(home.err, &refused) {
+	if refused, ok := errors.AsType[refusal](home.err); ok {
 		return &connectError{text: "Error response from daemon: " + refused.Error(), refusal: refused.error}
 	}
 	var ofSSH *remote.Error

@@ -136,8 +136,7 @@ func (r *removal) checkBackupTargets(ctx context.Context, pl *plan) error {
 
 // causeOfFailedLogin leaves out the advice to switch an unreachable machine on, since the user is about to confirm that it is off.
 func causeOfFailedLogin(err error) string {
-	var failure *remote.Error
-	if errors.As(err, &failure) && errors.Is(failure, remote.ErrUnreachable) {
+	if failure, ok := errors.AsType[*remote.Error](err); ok && errors.Is(failure, remote.ErrUnreachable) {
 		return failure.Detail
 	}
 	return err.Error()

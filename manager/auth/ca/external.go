@@ -177,8 +177,7 @@ func (e *External) ask(ctx context.Context, trust []byte, ca swarm.ExternalCA, b
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := e.clientFor(trust, ca).Do(req)
 	if err != nil {
-		var ue *url.Error // it would quote the whole URL
-		if errors.As(err, &ue) {
+		if ue, ok := errors.AsType[*url.Error](err); ok { // it would quote the whole URL
 			err = ue.Err
 		}
 		if errors.Is(err, context.DeadlineExceeded) {

@@ -159,7 +159,7 @@ func (s sender) post(ctx context.Context, id string, m Message) (again bool, _ e
 		o.KnownHost = host
 	}
 	resp, err := s.client(s.store, o).Do(req)
-	if failure := (*url.Error)(nil); errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*url.Error](err); ok {
 		err = failure.Err
 	}
 	if err != nil {

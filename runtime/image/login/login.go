@@ -89,8 +89,7 @@ func token(ctx context.Context, r *image.Remote, a image.Auth, c auth.Challenge)
 
 // refused gives a token server's refusal docker's text.
 func refused(r *image.Remote, err error) error {
-	var status remoteerrors.ErrUnexpectedStatus
-	if errors.As(err, &status) && (status.StatusCode == http.StatusUnauthorized || status.StatusCode == http.StatusForbidden || status.StatusCode == http.StatusBadRequest) {
+	if status, ok := errors.AsType[remoteerrors.ErrUnexpectedStatus](err); ok && (status.StatusCode == http.StatusUnauthorized || status.StatusCode == http.StatusForbidden || status.StatusCode == http.StatusBadRequest) {
 		return errkind.Unauthenticated("Get %q: unauthorized: incorrect username or password", r.URL(""))
 	}
 	return err

@@ -29,7 +29,7 @@ func (r *Registry) manifests(w http.ResponseWriter, q *http.Request, name, ref s
 		r.getManifest(w, q, name, ref)
 	case http.MethodPut:
 		b, err := io.ReadAll(http.MaxBytesReader(w, q.Body, maxManifest))
-		if tooLong := (&http.MaxBytesError{}); errors.As(err, &tooLong) {
+		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			fail(w, http.StatusRequestEntityTooLarge, codeSizeInvalid, fmt.Sprintf("a manifest has at most %d bytes", maxManifest))
 			return
 		} else if err != nil {

@@ -136,8 +136,7 @@ func (s *stack) ship(ctx context.Context) (result Result, err error) {
 	}
 	result.Took = time.Since(began)
 
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && exit.Exited() {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
 		result.ExitCode = exit.ExitCode()
 		return result, nil
 	}
