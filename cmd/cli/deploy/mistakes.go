@@ -36,6 +36,7 @@ func (r *run) nameRisks(name string, source *stack.Source) ([]project.Risk, erro
 	}
 
 	return []project.Risk{{
+		Code:  project.RiskMistakenName,
 		Name:  name,
 		Cause: fmt.Sprintf("%q is taken as the name of a new stack, so this would deploy a second copy of %s", name, usual),
 		Fix:   `If you meant a subcommand, see "skein deploy --help"`,

@@ -7,6 +7,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/mattn/go-shellwords"
+
+	"skein/manager/api/project"
 )
 
 // This file finds commands that compose-go cuts off at a shell operator. Docker's loader passes operators on as arguments.
@@ -55,6 +57,7 @@ func (s *Source) noteCutCommands(ctx context.Context, stack *Stack) {
 		}
 		stack.misread(misreadKey{
 			path:  []string{"services", cut.service, cut.key},
+			code:  project.RiskCutCommand,
 			name:  stack.Services[cut.service].Name + "." + cut.key,
 			cause: "no shell runs this, so everything from the first unquoted & | ; < or > is dropped",
 			fix:   advice,

@@ -156,7 +156,7 @@ func (s *Source) judgeCutValues(ctx context.Context, stack *Stack, dotEnv bool) 
 			stack.warn(s.describeCut(cut.Cut)+". "+cutFix, path...)
 		case !atRisk[cut.Cut]:
 			atRisk[cut.Cut] = true
-			stack.addRisk(project.Risk{Name: cut.Key, Cause: s.describeCut(cut.Cut), Fix: cutFix})
+			stack.addRisk(project.Risk{Code: project.RiskCutValue, Name: cut.Key, Cause: s.describeCut(cut.Cut), Fix: cutFix})
 		}
 	}
 

@@ -121,6 +121,7 @@ func (s *Source) overrideRisks(ctx context.Context) (risks []project.Risk) {
 		}
 
 		risks = append(risks, project.Risk{
+			Code:  project.RiskIgnoredFile,
 			Name:  name,
 			Cause: fmt.Sprintf("this deploy would add %s, which Git ignores, so it may be only for development", name),
 			Fix:   "Choose the files with -f",

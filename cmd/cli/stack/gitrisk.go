@@ -54,7 +54,7 @@ func (g *checkouts) risk() (_ project.Risk, found bool) {
 		fix = "Install git"
 	}
 	cause := fmt.Sprintf("%v. Without its answer, %s", failure, strings.Join(effects, "; "))
-	return project.Risk{Name: gitRiskName, Cause: printable.Line(cause), Fix: fix}, true
+	return project.Risk{Code: project.RiskGitFails, Name: gitRiskName, Cause: printable.Line(cause), Fix: fix}, true
 }
 
 // refuseWithoutGit comes after all rules that ask Git. It also stops a plan and a preview, unlike refuseBeforeBuilds: both build, and

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
 	"skein/manager/api/route"
 )
 
@@ -39,7 +40,7 @@ func (s *Stack) noteMisreadHeader(name string, value any, path []string) {
 	key := path[len(path)-1]
 	lacksColon := func(f stackfile.File) bool { return f.HasKeyWithoutColon(key) }
 
-	header := misreadKey{path: path, name: strings.TrimLeft(key, "-")}
+	header := misreadKey{path: path, code: project.RiskMisreadHeader, name: strings.TrimLeft(key, "-")}
 	switch {
 	case strings.HasPrefix(name, "-"):
 		header.cause = "a leading dash removes no header"

@@ -108,6 +108,7 @@ func (d *Deployment) compareWithRegistries(names []nameOfCluster) {
 func (n nameOfCluster) risk() project.Risk {
 	_, hex, _ := strings.Cut(n.hidden, ":")
 	return project.Risk{
+		Code:  project.RiskHiddenImage,
 		Name:  fmt.Sprintf("%s@%.12s", n.image, hex),
 		Cause: fmt.Sprintf("this cluster's own %s would be deployed, although its registry has another image (%.12s)", n.image, hex),
 		Fix:   fmt.Sprintf(`To take the registry's image, run "skein image rm --cluster %s" and deploy again`, shellquote.Word(n.image)),
@@ -125,6 +126,7 @@ func (d *Deployment) judgeReturnToSharedName(spec *swarm.ServiceSpec, image stri
 
 	if repositoryOf(d.Before()[spec.Name]) == own {
 		d.stack.addRisk(project.Risk{
+			Code:  project.RiskReplacedBuild,
 			Name:  repository,
 			Cause: fmt.Sprintf("service %s would leave this stack's build %s for %s, which this cluster has from another build", spec.Name, own, image),
 			Fix:   "Let this deploy build its images",

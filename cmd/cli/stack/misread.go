@@ -20,7 +20,8 @@ import (
 // misreadKey is such a key of a service.
 type misreadKey struct {
 	path       []string // services, the service's key, and the rest
-	name       string   // for --allow
+	code       project.RiskCode
+	name       string // for --allow
 	cause, fix string
 }
 
@@ -38,7 +39,7 @@ func (d *Deployment) judgeMisreadKeys(source *Source) {
 
 		d.isNewRemark(warning.Text()) // Whoever allows it needs no warning in the next deploy.
 		fix := strings.ToUpper(key.fix[:1]) + key.fix[1:]
-		d.stack.addRisk(project.Risk{Name: key.name, Cause: d.stack.place(key.path...) + key.cause, Fix: fix})
+		d.stack.addRisk(project.Risk{Code: key.code, Name: key.name, Cause: d.stack.place(key.path...) + key.cause, Fix: fix})
 	}
 }
 
@@ -72,7 +73,7 @@ func (d *Deployment) judgeKeptNetworks(ctx context.Context, source *Source) {
 			continue
 		}
 		cause := fmt.Sprintf("network %s would not become %s, because a network cannot be changed", wanted.Name, lacking)
-		d.stack.addRisk(project.Risk{Name: wanted.Name, Cause: cause, Fix: "Give it another name"})
+		d.stack.addRisk(project.Risk{Code: project.RiskKeptNetwork, Name: wanted.Name, Cause: cause, Fix: "Give it another name"})
 	}
 }
 

@@ -60,6 +60,7 @@ func (s *Stack) waitForNoJob(waiterKey, awaitedKey string) misreadKey {
 
 	return misreadKey{
 		path:  []string{"services", waiterKey, "depends_on", awaitedKey},
+		code:  project.RiskWaitForNoJob,
 		name:  waiter.Name + ".depends_on",
 		cause: fmt.Sprintf("service %s would not wait for the end of %s, which is no job", waiter.Name, awaited.Name),
 		fix:   fix,

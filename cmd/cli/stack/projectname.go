@@ -49,6 +49,7 @@ func (s *Source) otherProjectRisks(stack string) []project.Risk {
 		return nil
 	}
 	return []project.Risk{{
+		Code:  project.RiskOtherProject,
 		Name:  stack,
 		Cause: fmt.Sprintf("stack %s is of the Compose project %q, and would be replaced by the project %q", stack, before[len(before)-1], after[len(after)-1]),
 		Fix:   "Check the folder and the name of the stack",

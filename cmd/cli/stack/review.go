@@ -58,7 +58,8 @@ func (d *Deployment) refuseBeforeBuilds(source *Source) error {
 func (s *Stack) dropKey(serviceKey, key, effect, fix string) {
 	service := s.Name + "_" + serviceKey
 	cause := fmt.Sprintf("service %s %s, because %s is not supported", service, effect, key)
-	s.droppedKeys = append(s.droppedKeys, droppedKey{service: serviceKey, key: key, risk: project.Risk{Name: service + "." + key, Cause: cause, Fix: fix}})
+	risk := project.Risk{Code: project.RiskIgnoredKey, Name: service + "." + key, Cause: cause, Fix: fix}
+	s.droppedKeys = append(s.droppedKeys, droppedKey{service: serviceKey, key: key, risk: risk})
 }
 
 // judgeDroppedKeys makes a risk of each key that a new service has, or that takes the place of a mount. Any other service loses nothing.

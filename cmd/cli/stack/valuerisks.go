@@ -67,7 +67,7 @@ func (d *Deployment) judgeValues(ctx context.Context, source *Source) {
 // addRisk keeps the first risk of each name.
 func (j *valueJudge) addRisk(name, cause, fix string) {
 	if _, exists := j.risks[name]; !exists {
-		j.risks[name] = project.Risk{Name: name, Cause: cause, Fix: fix}
+		j.risks[name] = project.Risk{Code: project.RiskLostCredential, Name: name, Cause: cause, Fix: fix}
 	}
 }
 
