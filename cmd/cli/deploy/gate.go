@@ -64,12 +64,17 @@ func (r *run) passGate(plan project.Plan) error {
 }
 
 // refuseRisks returns a stack.Options.RefuseRisks, which also judges the known risks. A person who can be asked usually sees the plan first.
-func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.Risk, bool) error {
-	return func(risks []project.Risk, askNow bool) error {
+func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.PlanNotice, bool) error {
+	var ofKnown []project.PlanNotice
+	for _, risk := range known {
+		ofKnown = append(ofKnown, risk.Refusal())
+	}
+
+	return func(refusals []project.PlanNotice, askNow bool) error {
 		var plan project.Plan
-		for _, risk := range slices.Concat(known, risks) {
-			if !slices.Contains(allow, risk.Name) && !slices.Contains(r.allowedEarly, risk.Name) {
-				plan.Notices = append(plan.Notices, risk.Refusal())
+		for _, refusal := range slices.Concat(ofKnown, refusals) {
+			if !slices.Contains(allow, refusal.Allow) && !slices.Contains(r.allowedEarly, refusal.Allow) {
+				plan.Notices = append(plan.Notices, refusal)
 			}
 		}
 

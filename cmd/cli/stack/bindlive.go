@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"skein/manager/api/project"
 )
@@ -93,8 +92,8 @@ func newestAndOldest(source string, names []string) []project.FileSample {
 	return samples
 }
 
-// bindRisks asks the managers, before the builds, which binds they are certain to refuse.
-func (d *Deployment) bindRisks() (risks []project.Risk) {
+// refusalsOfBinds asks the managers, before the builds, which binds they are certain to refuse.
+func (d *Deployment) refusalsOfBinds() (refusals []project.PlanNotice) {
 	s := d.stack
 	if d.PlanBeforeBuilds == nil || !slices.ContainsFunc(s.binds, s.mayBeRefused) {
 		return nil
@@ -111,11 +110,10 @@ func (d *Deployment) bindRisks() (risks []project.Risk) {
 
 	for _, n := range plan.Notices {
 		if n.Refuses && n.Allow != "" {
-			cause, fix, _ := strings.Cut(n.Text, ". ")
-			risks = append(risks, project.Risk{Name: n.Allow, Cause: cause, Fix: fix})
+			refusals = append(refusals, n)
 		}
 	}
-	return risks
+	return refusals
 }
 
 // mayBeRefused spares routine deploys a request.

@@ -3,9 +3,12 @@ package stack
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"skein/manager/api/project"
 )
 
 func TestSamplesOfBinds(t *testing.T) {
@@ -53,6 +56,37 @@ func TestSamplesOfBinds(t *testing.T) {
 			}
 			if got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestTheRefusalOfABindArrivesAsTheLeaderWroteIt(t *testing.T) {
+	tests := []struct {
+		name, text string
+		code       project.RiskCode
+	}{
+		{name: "a cause and a fix", text: "./dist is not uploaded. Add :ro", code: project.RiskMissingFiles},
+		{name: "one sentence", text: "./dist is not uploaded", code: project.RiskMissingFiles},
+		{name: "a leader of 0.16.0 sends no code", text: "./dist is not uploaded. Add :ro"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			writeTree(t, map[string]string{"compose.yaml": "services: {web: {build: {dockerfile_inline: FROM os}, volumes: [./dist:/www]}}", "dist/page": "a"})
+			refusal := project.PlanNotice{Severity: project.Warns, Text: test.text, Refuses: true, Allow: "./dist", Code: test.code}
+
+			var deploy gitDeploy
+			deploy.PlanBeforeBuilds = func(project.Project, project.Review) (project.Plan, error) {
+				return project.Plan{Notices: []project.PlanNotice{{Severity: project.Warns, Text: "only a warning"}, refusal}}, nil
+			}
+			var got []project.PlanNotice
+			deploy.RefuseRisks = func(refusals []project.PlanNotice, _ bool) error {
+				got = refusals
+				return nil
+			}
+
+			if _, err := deploy.prepare(t); err != nil || !slices.Equal(got, []project.PlanNotice{refusal}) {
+				t.Errorf("got %+v and the error %v, want %+v", got, err, refusal)
 			}
 		})
 	}

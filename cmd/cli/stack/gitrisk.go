@@ -72,7 +72,7 @@ func (d *Deployment) refuseWithoutGit(ctx context.Context, source *Source) error
 	if d.RefuseRisks == nil {
 		return nil
 	}
-	if err := d.RefuseRisks([]project.Risk{risk}, true); err != nil {
+	if err := d.RefuseRisks([]project.PlanNotice{risk.Refusal()}, true); err != nil {
 		return refusedRisks{err}
 	}
 	return nil

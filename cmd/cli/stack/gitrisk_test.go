@@ -158,8 +158,8 @@ func TestAFailureOfGitStopsEveryBuild(t *testing.T) {
 			writeTree(t, map[string]string{"compose.yaml": "services: {web: {build: .}}", "Dockerfile": "FROM os\nCOPY . .", ".env": "A=1"})
 			runScript(t, "git init -q; echo damaged >.git/index")
 
-			test.options.RefuseRisks = func(risks []project.Risk, askNow bool) error {
-				if askNow && risks[0].Name == gitRiskName {
+			test.options.RefuseRisks = func(refusals []project.PlanNotice, askNow bool) error {
+				if askNow && refusals[0].Allow == gitRiskName {
 					return errors.New("refused")
 				}
 				return nil

@@ -56,9 +56,9 @@ type Options struct {
 	LoaderWarnings func() []string
 	// NameSources prints what there is to say about the choice of files, which may be nothing. If it is nil, each fact gets a line.
 	NameSources func(facts []string)
-	// RefuseRisks returns the gate's refusal of the risks that are known before the builds, if that refusal is certain. It may be nil.
-	// With askNow, a person who can be asked decides before the builds.
-	RefuseRisks func(risks []project.Risk, askNow bool) error
+	// RefuseRisks gets the refusals that are known before the builds, and returns an error if they are certain to stop the deploy.
+	// With askNow, a person who can be asked decides before the builds. It may be nil.
+	RefuseRisks func(refusals []project.PlanNotice, askNow bool) error
 	// PlanBeforeBuilds returns the managers' plan for a draft of the project. It may be nil.
 	PlanBeforeBuilds func(project.Project, project.Review) (project.Plan, error)
 	// Builder builds one image.

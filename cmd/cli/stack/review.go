@@ -40,16 +40,20 @@ func (d *Deployment) refuseBeforeBuilds(source *Source) error {
 		return err
 	}
 
+	var refusals []project.PlanNotice
+	for _, risk := range slices.Concat(d.stack.risks, ofEnvFiles) {
+		refusals = append(refusals, risk.Refusal())
+	}
+	refusals = append(refusals, d.refusalsOfBinds()...)
+
 	confidential := d.confidential(source)
-	risks := slices.Concat(d.stack.risks, ofEnvFiles, d.bindRisks())
-	for i, risk := range risks {
-		risks[i].Cause = confidential.Message(risk.Cause)
-		risks[i].Fix = confidential.Message(risk.Fix)
+	for i, refusal := range refusals {
+		refusals[i].Text = confidential.Message(refusal.Text)
 	}
 
 	// Another stack's file suggests a forgotten name, so the builds would give this stack's image names to the other's code.
 	askNow := len(ofEnvFiles) > 0
-	if err := d.RefuseRisks(risks, askNow); err != nil {
+	if err := d.RefuseRisks(refusals, askNow); err != nil {
 		return refusedRisks{err}
 	}
 	return nil

@@ -285,7 +285,7 @@ func TestWhichRisksStopTheBuilds(t *testing.T) {
 		{"a preview", Options{Build: BuildAll, Preview: &preview.Preview{}}, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			test.options.RefuseRisks = func([]project.Risk, bool) error { return errors.New("refused") }
+			test.options.RefuseRisks = func([]project.PlanNotice, bool) error { return errors.New("refused") }
 			d := &Deployment{Options: test.options, stack: &Stack{}}
 
 			if err := d.refuseBeforeBuilds(&Source{}); (err != nil) != test.isRefused {
