@@ -3,6 +3,7 @@ package project
 import (
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/mount"
@@ -64,12 +65,108 @@ type Bind struct {
 	Untracked []string `json:",omitempty"`
 }
 
+// BindOutcome is what a client has made of a Bind. Readers decide by it, and take only the payload from the fields.
+// It is derived and never sent, because managers of 0.16.0 refuse a field that they do not know.
+type BindOutcome string
+
+const (
+	// BindLeftToNode has no payload: the Compose file says "node".
+	BindLeftToNode BindOutcome = "left to the node"
+	// BindUploadForced has Files or Packed, which take the place of whatever the nodes have there. The Compose file says "files",
+	// or the bind is a preview's, or a read-only file at its own place in a writable folder.
+	BindUploadForced BindOutcome = "upload forced"
+	// BindUploadOffered has Files or Packed. The leader takes them unless they could hide something that the nodes have.
+	BindUploadOffered BindOutcome = "upload offered"
+	// BindSeeded has Seeds, and Why it is not uploaded as a whole.
+	BindSeeded BindOutcome = "seeded"
+	// BindData is where tasks keep data, as Why says. Nobody expects an upload.
+	BindData BindOutcome = "data"
+	// BindEmpty is a folder that is missing or empty on the client, and not known to be for data. It has a Why.
+	BindEmpty BindOutcome = "empty"
+	// BindInDoubt is not uploaded, as Why says, although tasks may need the project's files there.
+	BindInDoubt BindOutcome = "in doubt"
+)
+
+// Is reports whether the outcome is one of some.
+func (o BindOutcome) Is(some ...BindOutcome) bool { return slices.Contains(some, o) }
+
+// Outcome is the only reader that combines the fields. If a caller of the API has set fields that contradict each other, the first
+// case decides.
+func (b Bind) Outcome() BindOutcome {
+	hasUpload := len(b.Files) > 0 || b.Packed != nil
+	switch {
+	case b.Decided == BindNode:
+		return BindLeftToNode
+	case hasUpload && b.Decided == BindFiles:
+		return BindUploadForced
+	case hasUpload:
+		return BindUploadOffered
+	case len(b.Seeds) > 0:
+		return BindSeeded
+	case b.Data:
+		return BindData
+	case b.Empty:
+		return BindEmpty
+	}
+	return BindInDoubt
+}
+
+// reset drops the payload of the former outcome.
+func (b *Bind) reset(why string) {
+	*b = Bind{Path: b.Path, Source: b.Source, Relative: b.Relative, Decided: b.Decided, Why: why}
+}
+
+// SetFiles offers files for an upload as secrets.
+func (b *Bind) SetFiles(files []File) {
+	b.reset("")
+	b.Files = files
+}
+
+// SetPacked offers an upload as an image.
+func (b *Bind) SetPacked(p Packed) {
+	b.reset("")
+	b.Packed = &p
+}
+
+// ForceUpload leaves the leader no choice about an upload, as "files" in the Compose file does.
+func (b *Bind) ForceUpload() { b.Decided = BindFiles }
+
+// SetSeeds keeps Why, which the plan shows if the folder cannot begin to get seeds.
+func (b *Bind) SetSeeds(seeds []File) {
+	b.reset(b.Why)
+	b.Seeds = seeds
+}
+
+// SetData makes the outcome BindData.
+func (b *Bind) SetData(why string) {
+	b.reset(why)
+	b.Data = true
+}
+
+// SetEmpty makes the outcome BindEmpty, and keeps Why.
+func (b *Bind) SetEmpty() {
+	b.reset(b.Why)
+	b.Empty = true
+}
+
+// SetInDoubt makes the outcome BindInDoubt.
+func (b *Bind) SetInDoubt(why string) { b.reset(why) }
+
 // HasFiles reports whether a bind can be uploaded, in either form.
-func (b Bind) HasFiles() bool { return len(b.Files) > 0 || b.Packed != nil }
+func (b Bind) HasFiles() bool { return b.Outcome().Is(BindUploadForced, BindUploadOffered) }
+
+// IsDecided reports whether the leader has no choice about a bind.
+func (b Bind) IsDecided() bool { return b.Outcome().Is(BindLeftToNode, BindUploadForced) }
 
 // HasSingleFile reports whether a bind can be uploaded, and is a file and no folder.
 func (b Bind) HasSingleFile() bool {
-	return len(b.Files) == 1 && b.Files[0].Name == "" || b.Packed != nil && b.Packed.IsFile
+	if !b.HasFiles() {
+		return false
+	}
+	if b.Packed != nil {
+		return b.Packed.IsFile
+	}
+	return len(b.Files) == 1 && b.Files[0].Name == ""
 }
 
 // Packed is a bound path whose files are uploaded before the deploy, and mounted as an image of the stack.
