@@ -80,7 +80,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 		}
 		return p.carry(ctx, b)
 	}
-	if b.Decided == "" && (seeded || p.mayBeginSeeds(b)) {
+	if !b.IsDecided() && (seeded || p.mayBeginSeeds(b)) {
 		return p.planSeeds(ctx, b, former)
 	}
 	if !isPath(b.Source) {
@@ -88,13 +88,13 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	}
 	var taken bool
 	p.view(func(tx store.ReadTx) { taken = isTaken(tx, b, former) })
-	switch {
+	switch outcome := b.Outcome(); {
 	case b.HasFiles() && !taken:
-		if b.Decided == "" && mayWrite(p.Services, b) {
+		if outcome == project.BindUploadOffered && mayWrite(p.Services, b) {
 			p.NoticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set `+sharedSetting(project.BindNode)+copyFileFirst)
 		}
 		return p.carry(ctx, b)
-	case b.HasFiles() && b.Decided == project.BindFiles:
+	case outcome == project.BindUploadForced:
 		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
 		return p.carry(ctx, b)
 	case p.isLateReadOnly(b, former):
@@ -142,7 +142,8 @@ func (p *planner) omitFoldersForFiles(tx store.ReadTx) {
 
 // staysUploaded reports whether the stack has files in the place of a bind, and is to keep it so.
 func staysUploaded(b project.Bind, carried map[string]file) bool {
-	return b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path })
+	isOfBind := func(name string) bool { return carried[name].bind == b.Path }
+	return b.Outcome() != project.BindLeftToNode && slices.ContainsFunc(keys(carried), isOfBind)
 }
 
 // mayWrite reports whether a service of the project binds a path without :ro.

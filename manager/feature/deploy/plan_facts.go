@@ -39,7 +39,7 @@ func (p *planner) noteWrittenData(context.Context) error {
 // names the very path, as --allow would. The node's folder may be in another checkout.
 func (p *planner) uploadsInPlaceOf(data volumes.Written) bool {
 	return slices.ContainsFunc(p.Binds, func(b project.Bind) bool {
-		return b.Decided == project.BindFiles && data.IsHostPath() && strings.HasSuffix(data.Name(), path.Join("/", b.Path))
+		return b.Outcome() == project.BindUploadForced && data.IsHostPath() && strings.HasSuffix(data.Name(), path.Join("/", b.Path))
 	})
 }
 

@@ -32,7 +32,7 @@ func (p *planner) recordUnfilled(b project.Bind, isNew bool) {
 	name := path.Clean(b.Path)
 	_, hasLocal := p.localFiles(b)
 	switch {
-	case hasLocal, b.Decided != "":
+	case hasLocal, b.IsDecided():
 		p.paths.Unfilled = slices.DeleteFunc(p.paths.Unfilled, func(other string) bool { return other == name })
 	case isNew && !p.isUnfilled(b):
 		p.paths.Unfilled = append(p.paths.Unfilled, name)

@@ -22,7 +22,8 @@ import (
 func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 	isNew := !p.hadBind(b, former)
 	local, hasLocal := p.localFiles(b)
-	if b.HasFiles() || len(b.Seeds) > 0 && taken {
+	outcome := b.Outcome()
+	if b.HasFiles() || outcome == project.BindSeeded && taken {
 		b.Why = "a service binds that, or has bound it"
 	}
 
@@ -32,8 +33,8 @@ func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 
 	isAsked := false
 	switch {
-	case b.Decided == project.BindNode, b.Data && taken:
-	case b.Data:
+	case outcome == project.BindLeftToNode, outcome == project.BindData && taken:
+	case outcome == project.BindData:
 		p.NoticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
 		p.warnOfUntracked(b)
 	case p.isDatabaseDirectory(b), p.getsSeedsFromAbove(b):
@@ -151,7 +152,7 @@ func howToDecide(b project.Bind) string {
 
 // isUploadable reports whether the request shows that "files" would be accepted for a bind. Of other binds, the client says that in Why.
 func isUploadable(b project.Bind) bool {
-	hasOnlySeeds := len(b.Seeds) > 0 && len(b.Untracked) == 0
+	hasOnlySeeds := b.Outcome() == project.BindSeeded && len(b.Untracked) == 0
 	return b.HasFiles() || hasOnlySeeds && len(b.Seeds) <= project.MaxServiceFiles
 }
 
@@ -182,7 +183,7 @@ func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[strin
 // isAnswered reports whether the file leaves a path to the nodes, the nodes copy files there, or another rule asks them about it.
 func (p *planner) isAnswered(source string) bool {
 	isSettled := func(b project.Bind) bool {
-		return b.Source == source && (b.Decided == project.BindNode || len(b.Seeds) > 0)
+		return b.Source == source && b.Outcome().Is(project.BindLeftToNode, project.BindSeeded)
 	}
 	isAsked := func(c *PathCheck) bool { return c.Source == source }
 	return slices.ContainsFunc(p.Binds, isSettled) || slices.ContainsFunc(p.facts.PathChecks, isAsked)

@@ -103,7 +103,7 @@ func (s *settler) settleAll() project.SettledPaths {
 	// Existing binds come first, because they tell the directory of a stack that has no record. Readers go where the writers are.
 	var newWriters, newReaders []project.Bind
 	for _, b := range s.Binds {
-		if !b.Relative || !isPath(b.Source) || b.Decided == project.BindFiles || staysUploaded(b, s.carried) {
+		if !b.Relative || !isPath(b.Source) || b.Outcome() == project.BindUploadForced || staysUploaded(b, s.carried) {
 			continue
 		}
 		existing := s.existingPath(b)
@@ -166,7 +166,7 @@ func (s *settler) isCheckoutItself(b project.Bind) bool {
 		return s.hasFollowedCheckouts(b)
 	}
 
-	getsSeeds := len(b.Seeds) > 0 && formerBind(s.Services, b, s.past[:1]).Source == ""
+	getsSeeds := b.Outcome() == project.BindSeeded && formerBind(s.Services, b, s.past[:1]).Source == ""
 	return !getsSeeds
 }
 
@@ -174,7 +174,7 @@ func (s *settler) isCheckoutItself(b project.Bind) bool {
 func (s *settler) readsData(b project.Bind) bool {
 	name := path.Clean(b.Path)
 	for written := range s.record.OnNodes {
-		if encloses(written, name) || encloses(name, written) && b.Decided != project.BindNode {
+		if encloses(written, name) || encloses(name, written) && b.Outcome() != project.BindLeftToNode {
 			return true
 		}
 	}

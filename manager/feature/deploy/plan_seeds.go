@@ -58,7 +58,7 @@ func deployedFiles(all map[string]file, deployed revision) (carried map[string]f
 func (p *planner) mayBeginSeeds(b project.Bind) bool {
 	// A preview has a volume in the place of the folder.
 	written := !isPath(b.Source) || mayWrite(p.Services, b)
-	if len(b.Seeds) == 0 || !written || formerBind(p.Services, b, []revision{p.before}).Source != "" {
+	if b.Outcome() != project.BindSeeded || !written || formerBind(p.Services, b, []revision{p.before}).Source != "" {
 		return false
 	}
 	free := true
@@ -97,7 +97,7 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 
 	changesSource := former.Source != "" && former.Source != b.Source
 	switch {
-	case len(b.Seeds) == 0 && changesSource:
+	case b.Outcome() != project.BindSeeded && changesSource:
 		p.leaveToNodes(b, former, true)
 	case p.gainsReadOnly(b, former) && p.isLateReadOnly(b, former):
 		// The nodes have the seeds of earlier deploys there, and would get no more.
@@ -137,7 +137,7 @@ func (p *planner) warnOfUntracked(b project.Bind) {
 	}
 
 	text := "git does not track these files, so they are not uploaded"
-	if len(b.Seeds) > 0 { // Only such a folder gets files that are added later.
+	if b.Outcome() == project.BindSeeded { // Only such a folder gets files that are added later.
 		text += `. For source code that git does not ignore, run "git add"`
 	}
 	if binds := p.bindsForUntracked(b); len(binds) > 0 {
@@ -193,7 +193,7 @@ func (p *planner) completeSeeds(spec *swarm.ServiceSpec) {
 
 func (p *planner) deployedSeeds(service string, m mount.Mount) []*swarm.SecretReference {
 	old := p.before.Services[service].Spec
-	ended := slices.ContainsFunc(p.Binds, func(b project.Bind) bool { return b.Decided == project.BindNode && sourceIs(b.Source)(m) })
+	ended := slices.ContainsFunc(p.Binds, func(b project.Bind) bool { return b.Outcome() == project.BindLeftToNode && sourceIs(b.Source)(m) })
 	if old == nil || ended {
 		return nil
 	}

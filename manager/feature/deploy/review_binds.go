@@ -119,7 +119,7 @@ func ReleaseFolder(b project.Bind, local project.LocalFiles, bind mount.Mount) *
 
 			// A folder that the node has made for a laptop's deploy gets the tracked files, wherever they come from.
 			first, err := node.Inspect(b.Source, nil)
-			return len(b.Seeds) == 0 || first.GetInCheckout(), err
+			return b.Outcome() != project.BindSeeded || first.GetInCheckout(), err
 		},
 		risk: func(nodes string) project.Risk {
 			return project.Risk{
