@@ -13,20 +13,25 @@ import (
 // adviseOnBinds adds a cure to the cause of each bind that is in doubt.
 func (s *Stack) adviseOnBinds(binds []project.Bind) {
 	for i, b := range binds {
-		if b.Why == "" || b.Data || len(b.Seeds) > 0 {
+		if !b.Outcome().Is(project.BindEmpty, project.BindInDoubt) {
 			continue
 		}
-		if advice := s.bindAdvice(b, binds); !strings.HasSuffix(b.Why, advice) { // One past the limits may have it already.
+		if advice := s.bindAdvice(b, binds); advice != "" {
 			binds[i].Why += ". " + advice
 		}
 	}
 }
 
 func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
-	if failure := s.bound[b.Source].seedsFailure; failure != nil && !isPastLimits(failure) {
+	failure := s.bound[b.Source].seedsFailure
+	isOversized := isPastLimits(failure)
+	if failure != nil && !isOversized {
 		return "" // What cannot be read needs a repair, and no other kind of bind.
 	}
 	if advice := s.contextAdvice(b.Source); advice != "" && b.Relative {
+		if isOversized {
+			return "" // failSeeds has given this advice.
+		}
 		return advice
 	}
 
@@ -43,14 +48,13 @@ func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
 	}
 
 	decided := b
-	decided.Decided = project.BindFiles
+	decided.ForceUpload()
 	isUploadable := s.wouldUpload(decided, all)
 	if s.isTextOutsideGit(b.Source, all) {
 		return s.adviceOutsideGit(b.Source, isUploadable)
 	}
 
 	// The gate advises :ro for a new folder that is too large for seeds.
-	isOversized := isPastLimits(s.bound[b.Source].seedsFailure)
 	needsOnlyReadOnly := isOversized && len(s.deployedMounts(b.Source)) == 0 && s.writerOf(b.Source) == ""
 
 	var cures []string
@@ -74,7 +78,6 @@ func (s *Stack) wouldUpload(b project.Bind, all []project.Bind) bool {
 		}
 	}
 
-	b.Why = ""
 	s.examine(&b, &room, mounted)
 	return b.HasFiles()
 }

@@ -76,7 +76,7 @@ func (d *Deployment) refuseUnreadFolders(binds []project.Bind) error {
 	var refusals []error
 	for _, b := range binds {
 		failure := s.bound[b.Source].seedsFailure
-		isUnread := !b.HasFiles() && len(b.Seeds) == 0 && !b.Data && b.Decided == ""
+		isUnread := b.Outcome().Is(project.BindEmpty, project.BindInDoubt)
 
 		// The gate passes every preview, and a preview's bind without files reaches the managers as an empty volume.
 		hadFiles := failure != nil && s.hasSeeds(b.Source) || s.hasUploadedFolder(b.Source)

@@ -18,7 +18,7 @@ const maxSampledEntries = 2000
 // sampleBinds leaves out the binds that the file decides about, and data.
 func (s *Stack) sampleBinds(binds []project.Bind) (all []project.LocalFiles) {
 	for _, b := range binds {
-		if b.Decided != "" || b.Data {
+		if b.IsDecided() || b.Outcome() == project.BindData {
 			continue
 		}
 
@@ -124,7 +124,7 @@ func (s *Stack) mayBeRefused(b project.Bind) bool {
 	}
 
 	mounts := s.deployedMounts(filepath.Join(s.dir, b.Path))
-	isNew := len(mounts) == 0 && len(b.Seeds) == 0
+	isNew := len(mounts) == 0 && b.Outcome() != project.BindSeeded
 	isWholeProject := b.Path == "." && len(mounts) > 0
 	return isNew || isWholeProject || s.localFiles[i].SeedsFailed
 }

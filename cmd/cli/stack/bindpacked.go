@@ -38,18 +38,18 @@ func (s *Stack) examineLarge(b *project.Bind, skip skipFunc, cause error) {
 
 	// Somebody may fill a deployed path of the nodes by other means. The leader would keep it too, so nothing is read or sent in vain.
 	if !asked && s.staysOnNodes(b.Source) {
-		b.Why = cause.Error()
+		b.SetInDoubt(cause.Error())
 		return
 	}
 
 	files, err := listFiles(b.Source, skip)
 	switch {
 	case err != nil:
-		b.Why = err.Error()
+		b.SetInDoubt(err.Error())
 	case !asked && len(bound.writable) > 0 && !files.looksLikeText():
-		b.Why = mayBeData
+		b.SetInDoubt(mayBeData)
 	default:
-		b.Packed = &project.Packed{IsFile: files.isFile()}
+		b.SetPacked(project.Packed{IsFile: files.isFile()})
 		bound.listing = files
 	}
 }

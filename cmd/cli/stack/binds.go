@@ -116,13 +116,13 @@ func (s *Stack) readBinds() (binds []project.Bind) {
 	for source, bound := range sorted(s.bound) {
 		b := project.Bind{Path: s.projectPath(source), Source: source, Relative: bound.relative, Decided: s.decided[source]}
 		inside := project.Within(filepath.ToSlash(source), filepath.ToSlash(s.dir)) && filepath.Dir(s.dir) != s.dir
-		if len(bound.services) == 0 || !bound.relative && !inside && b.Decided == "" {
+		if len(bound.services) == 0 || !bound.relative && !inside && s.decided[source] == "" {
 			continue
 		}
-		if b.Decided != project.BindNode {
+		if b.Outcome() != project.BindLeftToNode {
 			s.examine(&b, &room, mounted)
 		}
-		if b.Decided == project.BindFiles && !b.HasFiles() {
+		if s.decided[source] == project.BindFiles && !b.HasFiles() {
 			s.refuse(b.Path+" cannot be uploaded: "+b.Why, extension, bindsKey)
 		}
 		binds = append(binds, b)
@@ -157,18 +157,24 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	switch {
 	case why != "":
 		// A missing file is a mistake; a missing folder that is written to is where data will be.
-		b.Why, b.Data = why, len(bound.writable) > 0 && (folder || path.Ext(strings.TrimLeft(path.Base(b.Path), ".")) == "") || writer != ""
+		mayBeFolder := folder || path.Ext(strings.TrimLeft(path.Base(b.Path), ".")) == ""
+		if len(bound.writable) > 0 && mayBeFolder || writer != "" {
+			b.SetData(why)
+			return
+		}
 	case asked, overlay:
 	case !b.Relative:
-		b.Why = "its path is absolute"
+		why = "its path is absolute"
 	case writer != "":
-		b.Why = "a service may write to " + s.projectPath(writer)
+		why = "a service may write to " + s.projectPath(writer)
 	case folder && slices.ContainsFunc(bound.writable, func(target string) bool { return !dropIn(target) }):
-		b.Why = "it is a folder without :ro, so it may be data"
+		why = "it is a folder without :ro, so it may be data"
 	}
-	if b.Why != "" {
+	if why != "" {
+		b.SetInDoubt(why)
 		return
 	}
+
 	left := *room
 	files, err := left.read(b.Source, skip)
 	full := slices.IndexFunc(bound.services, func(key string) bool { return mounted[key]+len(files) > project.MaxServiceFiles })
@@ -176,20 +182,21 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	case needsImage(err):
 		s.examineLarge(b, skip, err)
 	case err != nil:
-		b.Why = err.Error()
+		b.SetInDoubt(err.Error())
 	case !asked && len(bound.writable) > 0 && !looksLikeText(files):
-		b.Why = mayBeData
+		b.SetInDoubt(mayBeData)
 	case full >= 0:
 		s.examineLarge(b, skip, fmt.Errorf("with it service %s has more than %d files", bound.services[full], project.MaxServiceFiles))
 	default:
-		b.Files, *room = files, left
+		b.SetFiles(files)
+		*room = left
 		for _, key := range bound.services {
 			mounted[key] += len(files)
 		}
 	}
 
 	if overlay && b.HasFiles() {
-		b.Decided = project.BindFiles // The leader would not otherwise cover a part of a folder that tasks write to.
+		b.ForceUpload() // The leader would not otherwise cover a part of a folder that tasks write to.
 	}
 }
 

@@ -36,7 +36,7 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 	room := roomAfter(binds)
 	for i := range binds {
 		b := &binds[i]
-		if b.HasFiles() || b.Decided != "" {
+		if !b.Outcome().Is(project.BindData, project.BindInDoubt) {
 			continue
 		}
 
@@ -51,9 +51,11 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 		}
 
 		switch {
-		case b.Data:
+		case b.Outcome() == project.BindData:
 		case lacks != "":
-			b.Empty = folder || path.Ext(b.Path) == ""
+			if folder || path.Ext(b.Path) == "" {
+				b.SetEmpty()
+			}
 		case folder && takesSeeds:
 			s.readSeeds(ctx, b, &room)
 		}
@@ -80,7 +82,7 @@ func (s *Stack) whyItLooksEmpty(ctx context.Context, source string) error {
 // readSeeds fills in the files that git tracks in a writable folder. The others may be the data of a run on this machine.
 func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	if checkoutTop(withoutLinks(b.Source)) == "" {
-		b.Why = "it has no :ro, and without a git checkout its files cannot be told from data"
+		b.SetInDoubt("it has no :ro, and without a git checkout its files cannot be told from data")
 		s.bound[b.Source].outsideGit = true
 		return
 	}
@@ -97,10 +99,16 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 
 	tracked := slices.DeleteFunc(slices.Clone(all), s.skipClutter(b.Source))
 	if !slices.ContainsFunc(tracked, func(name string) bool { return !isPlaceholder(name) }) {
-		b.Why = `it has no :ro, and git tracks no files in it. If it has source code, run "git add" before its first deploy`
-		b.Untracked = s.someUntracked(b.Source, all)
+		const why = `it has no :ro, and git tracks no files in it. If it has source code, run "git add" before its first deploy`
+		untracked := s.someUntracked(b.Source, all)
+
 		// Without even a placeholder, it may be configuration that nobody has added yet.
-		b.Data = len(tracked) > 0 || len(b.Untracked) == 0
+		if len(tracked) == 0 && len(untracked) > 0 {
+			b.SetInDoubt(why)
+		} else {
+			b.SetData(why)
+		}
+		b.Untracked = untracked
 		return
 	}
 
@@ -111,18 +119,21 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 		return
 	}
 	*room = left
-	b.Seeds = seeds
+	b.SetSeeds(seeds)
 	b.Untracked = s.someUntracked(b.Source, all)
 }
 
 // goWithoutGit leaves a writable folder without seeds. The managers then keep those that are deployed.
 func (s *Stack) goWithoutGit(b *project.Bind, failure error) {
-	b.Why = failure.Error()
 	_, lacks := lookAt(b.Source, func(name string) bool { return isClutter(name) || isPlaceholder(name) })
-	b.Data = lacks != ""
+	if lacks != "" {
+		b.SetData(failure.Error())
+	} else {
+		b.SetInDoubt(failure.Error())
+	}
 
 	// A folder that is deployed without seeds never gets any, whatever Git would say.
-	mayBeginSeeds := !b.Data && len(s.deployedMounts(b.Source)) == 0
+	mayBeginSeeds := b.Outcome() == project.BindInDoubt && len(s.deployedMounts(b.Source)) == 0
 	if mayBeginSeeds || s.hasSeeds(b.Source) {
 		s.git.miss(failure, "no files of %s would be uploaded", b.Path)
 	}
@@ -133,11 +144,11 @@ func (s *Stack) failSeeds(b *project.Bind, tracked []string, cause error) {
 	s.bound[b.Source].seedsFailure = cause
 	s.bound[b.Source].tracked = tracked
 
-	b.Data = false
-	b.Why = cause.Error()
+	why := cause.Error()
 	if isPastLimits(cause) {
-		b.Why = "it is too large: " + b.Why + ". " + s.imageAdvice(b.Source)
+		why = "it is too large: " + why + ". " + s.imageAdvice(b.Source)
 	}
+	b.SetInDoubt(why)
 }
 
 func isUnfetched(err error) bool { return errors.As(err, new(unfetchedError)) }

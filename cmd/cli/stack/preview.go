@@ -128,10 +128,10 @@ func (s *Stack) leaveOut(key string) {
 
 // replaceBinds has all files travel that can, and puts an empty volume in the place of each path with data.
 func (v *previewer) replaceBinds(s *Stack) {
-	seeded := slices.DeleteFunc(slices.Clone(s.binds), func(b project.Bind) bool { return len(b.Seeds) == 0 })
+	seeded := slices.DeleteFunc(slices.Clone(s.binds), func(b project.Bind) bool { return b.Outcome() != project.BindSeeded })
 	s.binds = slices.DeleteFunc(s.binds, func(b project.Bind) bool { return !b.HasFiles() })
 	for i := range s.binds {
-		s.binds[i].Decided = project.BindFiles
+		s.binds[i].ForceUpload()
 	}
 	v.moveHostsInProjectFiles(s)
 	data := map[string]bool{}

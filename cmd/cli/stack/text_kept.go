@@ -213,6 +213,8 @@ func (s *Stack) keepNodePath(written, source string) {
 	source = path.Clean(source)
 	isListed := slices.ContainsFunc(s.binds, func(b project.Bind) bool { return b.Source == source })
 	if !isListed && !strings.HasPrefix(written, "~") {
-		s.binds = append(s.binds, project.Bind{Path: written, Source: source, Relative: true, Data: true, Why: "the web UI does not have it"})
+		b := project.Bind{Path: written, Source: source, Relative: true}
+		b.SetData("the web UI does not have it")
+		s.binds = append(s.binds, b)
 	}
 }
