@@ -85,7 +85,7 @@ func (s version) guess(path, value string) []span {
 // isCredentialAfterFlag reports whether a word of a command is the value of the word before it, a flag such as --password.
 func isCredentialAfterFlag(previous, word string) bool {
 	followsFlag := strings.HasPrefix(previous, "-") && !strings.Contains(previous, "=") && !strings.HasPrefix(word, "--")
-	return followsFlag && isCredential(previous, word)
+	return followsFlag && isHiddenWhole(previous, word)
 }
 
 // nameInEnv returns the name of an entry of the environment, and "" for other fields. Plans have Env.NAME, and histories Env[3] with NAME=VALUE.

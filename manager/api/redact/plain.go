@@ -32,7 +32,7 @@ var plainKinds = sync.OnceValue(func() []plainKind {
 // isPlainWord reports whether free text may show the value of a variable.
 func isPlainWord(variable, value string) bool {
 	isOfKind := func(kind plainKind) bool { return kind.matches(variable, value) }
-	return slices.ContainsFunc(plainKinds(), isOfKind) && !isCredential(variable, value)
+	return slices.ContainsFunc(plainKinds(), isOfKind) && !isHiddenWhole(variable, value)
 }
 
 // isIPAddress accepts an address with or without a port.

@@ -71,7 +71,7 @@ func (v *Values) AddEarlier(values []string) {
 func (v *Values) AddEnvironment(env []string) {
 	for _, variable := range env {
 		name, value, _ := strings.Cut(variable, "=")
-		if len(value) >= minLiteral && isCredential(name, value) {
+		if len(value) >= minLiteral && isHiddenWhole(name, value) {
 			v.ofTasks = append(v.ofTasks, value)
 		}
 	}
