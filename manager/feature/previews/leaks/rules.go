@@ -1,4 +1,4 @@
-// This file decides which settings are credentials, and what they open.
+// This file decides what the credentials in a setting open. Package redact says what a credential is.
 
 package leaks
 
@@ -15,51 +15,77 @@ import (
 
 // patterns are compiled at their first use, so that no command starts slower for them.
 var patterns = sync.OnceValue(func() (p struct {
-	assignment, reference, url, token, plain             *regexp.Regexp // of text
-	credential, public, password, ownKey, server, ofData *regexp.Regexp // of names
+	assignment, reference, url, token, noHost              *regexp.Regexp // of text
+	password, ownKey, ownSeed, server, ofData, ofStructure *regexp.Regexp // of names
 }) {
 	p.assignment = regexp.MustCompile(`(?:define\(\s*["'](\w+)["'],|([A-Za-z][\w.-]*)(?:["'\]]*[ \t]*=>?|["']:|:[ \t]))` +
 		`[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|([^\s"'=;,{\[][^\s"';,]*))`)
 	p.reference = regexp.MustCompile("^(\\$[A-Za-z_]\\w*$|\\$\\w*[({]|[{<`]|%[({s]|%env|!\\w+$)")
 	p.url = regexp.MustCompile(`([a-zA-Z][\w+.-]*)://(?:([^\s:/@"']*)(?::([^\s"',]*))?@)?([^\s/?"',;<>]*)[^\s"',;<>]*`)
 	p.token = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.+?-----|\w+:\S+@tcp\(([^)]*)\)|\b[a-zA-Z]{2,6}[_-][\w-]{20,200}`)
-	p.plain = regexp.MustCompile(`(?i:^(|true|false|yes|no|on|off|none|null|\d{1,4})$)|^\.?(/[a-z0-9_.-]+)+$`)
+	p.noHost = regexp.MustCompile(`(?i:^(|true|false|yes|no|on|off|none|null|\d{1,4})$)|^\.?(/[a-z0-9_.-]+)+$`)
 
-	const password = `PASSW(OR)?D|PASSPHRASE|(^|_|REQUIRE|DB)(PASS|PWD|PW)`
-	p.password = regexp.MustCompile(`(` + password + `)$`)
-	p.credential = regexp.MustCompile(`(` + password + `|SECRET|TOKEN|CREDENTIALS?|(_|API|ACCESS|PRIVATE|SECRET|ACCOUNT)KEY|KEY_BASE)` +
-		`(_?\d+|_(LIVE|PROD|PRODUCTION|JSON|BASE64))?$`)
-	p.public = regexp.MustCompile(`PUBLIC|PUBLISHABLE|(SITE|CACHE|ROUTING|PRIMARY|FOREIGN|SORT|PARTITION|TIME|MESSAGE)_KEY|(PROXY|CGI|WSGI|GRPC)_PASS`)
+	// A password belongs to the address beside it. A token does not.
+	p.password = regexp.MustCompile(`(PASSW(OR)?D|PASSPHRASE|(^|_|REQUIRE|DB)(PASS|PWD|PW))$`)
 	p.ownKey = regexp.MustCompile(`^((APP|DJANGO|FLASK|RAILS|AUTH|NEXTAUTH|BETTER_AUTH)_)?(SECRET|SECRET_KEY|SECRET_KEY_BASE)$|^APP_KEY$` +
 		`|(SESSION|COOKIE|JWT|CSRF|OTP|ENCRYPTION|FERNET|TOKEN)_(SECRET|KEY)|^(WORDPRESS_)?(AUTH|SECURE_AUTH|LOGGED_IN|NONCE)_KEY$|(ADMIN|SUPERUSER)_PASS`)
+	// WordPress, Strapi, Laravel, Django and Rails sign or encrypt with these.
+	p.ownSeed = regexp.MustCompile(`SALT$|^APP_(PREVIOUS_)?KEYS$|SECRET_KEY_FALLBACKS$|ENCRYPTION_PRIMARY_KEY$`)
 	p.server = regexp.MustCompile(`^(POSTGRES|POSTGRESQL|MYSQL|MARIADB|MONGO|MONGODB|MSSQL|REDIS|VALKEY|RABBITMQ|MINIO|MEILI|TYPESENSE|ELASTIC` +
 		`|CLICKHOUSE|COUCHDB|DOCKER_INFLUXDB)_|^REQUIREPASS$`)
 	p.ofData = regexp.MustCompile(`(DATABASE|DB|ELASTICSEARCH|OPENSEARCH|CLICKHOUSE)_UR[LI]$|DSN$`)
+	p.ofStructure = regexp.MustCompile(`(^|[^_])KEYS?$|^SIG(NATURE)?$`)
 	return p
 })
 
 // credentialsIn returns the credentials and outside addresses in one setting of a scope, each with what it opens.
 func (s Stack) credentialsIn(service Service, scope []setting, index int) map[string]reach {
 	set, p := scope[index], patterns()
-	if p.plain.MatchString(set.value) {
-		return nil
-	}
 	found := s.credentialsOfURLs(set)
 	for _, m := range p.token.FindAllStringSubmatch(set.value, -1) {
 		if token, address := m[0], m[1]; address != "" {
 			found[token] = s.reachOfHost(hostOf(address))
-		} else if redact.Text(token) != token {
+		} else if redact.GradeOf("", token) == redact.GradeCredential {
 			found[token] = outside
 		}
 	}
+
 	switch {
-	case strings.Contains(set.value, "://"), p.public.MatchString(set.name), found[set.value] != unknown:
-	case set.secret, p.credential.MatchString(set.name):
+	case found[set.value] != unknown:
+	case set.isCredential():
 		found[set.value] = s.reachOfCredential(service, scope, index)
-	case strings.HasSuffix(set.name, "HOST") && set.name != "HOST" && s.reachOfHost(hostOf(set.value)) == outside:
+	case set.isHost() && s.reachOfHost(hostOf(set.value)) == outside:
 		found[set.value] = addressOnly
 	}
 	return found
+}
+
+// isCredential reports whether all of the value is one. A URL or a connection string only has credentials in it, which are judged by the
+// address beside them.
+func (set setting) isCredential() bool {
+	scheme, _, hasURL := strings.Cut(set.value, "://")
+	switch {
+	case hasURL && (set.secret || !strings.ContainsAny(scheme, " {")):
+		return false
+	case set.secret: // It is taken for a token, even if its name says nothing.
+		return redact.GradeOf(set.name+"_TOKEN", set.value) == redact.GradeCredential
+	case set.name == "", set.isOfStructure():
+		return false
+	}
+	return redact.GradeOf(set.name, set.value) == redact.GradeCredential && redact.Field("Env."+set.name, set.value) == redact.Hidden
+}
+
+// isOfStructure reports whether a file names a part of its data, as key, sig and storageKey do in JSON and in code. Names such as apiKey,
+// which make a credential of any word, are not meant.
+func (set setting) isOfStructure() bool {
+	isInFile := strings.HasPrefix(set.source, "file:") || strings.HasPrefix(set.source, "config:")
+	return isInFile && patterns().ofStructure.MatchString(set.name) && redact.GradeOf(set.name, "word") != redact.GradeCredential
+}
+
+// isHost leaves out a bare HOST, which is often where the app listens.
+func (set setting) isHost() bool {
+	isNamedSo := strings.HasSuffix(set.name, "HOST") && set.name != "HOST"
+	return isNamedSo && !strings.Contains(set.name, "PUBLIC") && !strings.Contains(set.value, "://") && !patterns().noHost.MatchString(set.value)
 }
 
 func (s Stack) credentialsOfURLs(set setting) map[string]reach {
@@ -77,7 +103,7 @@ func (s Stack) credentialsOfURLs(set setting) map[string]reach {
 		case password != "" && !isReference(password):
 			found[password] = leads
 		case leads == inside:
-		case isDataScheme(scheme), patterns().ofData.MatchString(set.name), redact.Text(whole) != whole:
+		case isDataScheme(scheme), patterns().ofData.MatchString(set.name), redact.GradeOf(set.name, whole) == redact.GradeCredential:
 			// The URL has a token, or is that of a database which lets in whoever knows its address.
 			found[whole] = outside
 		}
@@ -109,8 +135,16 @@ func (s Stack) reachOfCredential(service Service, scope []setting, index int) re
 	isOwn := p.ownKey.MatchString(name) || p.ownKey.MatchString(strings.TrimPrefix(name, normalize(s.App)+"_"))
 	byAddress := s.reachOfAddressFor(service, scope, index)
 	namesBackend := func(other Service) bool { return other.Backend && strings.HasPrefix(name, normalize(other.Key)+"_") }
+
+	// A variable such as NEO4J_AUTH or AUTH_SALT says what it is for. The name of a secret is too short to rely on that.
+	if !scope[index].secret {
+		isPassword = isPassword || strings.HasSuffix(name, "_AUTH")
+		isOwn = isOwn || p.ownSeed.MatchString(name)
+	}
+
+	opensOutsideHost := byAddress == outside && (isPassword || strings.Contains(name, "_PASS"))
 	switch {
-	case isOwn && !(isPassword && byAddress == outside):
+	case isOwn && !opensOutsideHost:
 		return ownKey
 	case byAddress != unknown:
 		return byAddress
