@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/manager/api/variables"
 )
 
@@ -142,7 +143,8 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 			}
 			value := stack.source.Values[name]
 			if path := fileOfVar[name]; path != "" && value != "" {
-				note(path, use.Kind == project.UseSecret || isCredential(name, value) || isCredential(use.Key, value))
+				grade := max(redact.GradeOf(name, value), redact.GradeOf(use.Key, value))
+				note(path, use.Kind == project.UseSecret || grade == redact.GradeCredential)
 			}
 		}
 	}
@@ -163,7 +165,7 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 			isOverridden := isSet || s.declares(spec.Name, key) || s.inLaterEnvFile(i, key)
 			value, hasValue := environment[key]
 			if !file.missing && !isOverridden && hasValue {
-				note(path, uses[path].givesCredential || isCredential(key, value))
+				note(path, uses[path].givesCredential || redact.GradeOf(key, value) == redact.GradeCredential)
 			}
 		}
 		use := uses[path]

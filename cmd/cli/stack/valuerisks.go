@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -209,11 +208,12 @@ func (j *valueJudge) changesCredential(use fileUse, name string) bool {
 	}
 
 	// The record does not know the variable, as after a typo in its name. Only the key that it feeds can tell.
-	if use.Kind != project.UseEnv || deployed == nil || !isCredential(use.Key, deployed[0]) {
+	if use.Kind != project.UseEnv || deployed == nil || redact.GradeOf(use.Key, deployed[0]) < redact.GradeCredential {
 		return false
 	}
 	isWholeValue := renderUse(use.Use, map[string]string{name: deployed[0]}) == deployed[0]
-	return isWholeValue || isCredentialAt(use.Use, name, j.valuesWith(use.Use, name, "unknown-value"))
+	isWholeCredential := redact.Field("Env."+use.Key, deployed[0]) == redact.Hidden
+	return isWholeValue || isWholeCredential || isCredentialAt(use.Use, name, j.valuesWith(use.Use, name, "unknown-value"))
 }
 
 // valuesWith returns the values of a place's variables, with another value for one of them.
@@ -233,38 +233,19 @@ func renderUse(use project.Use, values map[string]string) string {
 	return text
 }
 
-var credentialPatterns = sync.OnceValue(func() (p struct{ secretName, publicName, plainValue *regexp.Regexp }) {
-	p.secretName = regexp.MustCompile(`(?i)pass|pwd|secret|private|(?:^|[_.-])pw[\d_]*$`)
-	p.publicName = regexp.MustCompile(`(?i)(?:^|[_.-])(?:public|publishable|pub)(?:[_.-]|key)`)
-	p.plainValue = regexp.MustCompile(`^(?:-?\d{1,10}(?:\.\d+)?|v\d{1,3}|[A-Z_]{1,12}|[a-z_]{1,12}|[a-z]{0,8}[A-Z][a-z]{1,8})$`)
-	return p
-})
-
-// isCredential reports whether a value is one, or has one in it. Plans hide more: a wrong guess costs nothing there, but here it stops a deploy.
-func isCredential(name, value string) bool {
-	if redact.Field("Env."+name, value) == value {
-		return false
-	}
-
-	patterns := credentialPatterns()
-	if patterns.secretName.MatchString(name) || redact.Text(value) != value {
-		return true
-	}
-	return !patterns.publicName.MatchString(name) && !patterns.plainValue.MatchString(value)
-}
-
 // isCredentialAt reports whether a variable is a credential by its name or by its place, as in a secret or a database's URL.
 func isCredentialAt(use project.Use, name string, values map[string]string) bool {
 	value := values[name]
 	if value == "" {
 		return false
 	}
-	if use.Kind == project.UseSecret || isCredential(name, value) {
+	if use.Kind == project.UseSecret || redact.GradeOf(name, value) == redact.GradeCredential {
 		return true
 	}
 
 	text := renderUse(use, values)
-	return isCredential(use.Key, text) && strings.Count(redact.Field("Env."+use.Key, text), value) < strings.Count(text, value)
+	isHiddenThere := strings.Count(redact.Field("Env."+use.Key, text), value) < strings.Count(text, value)
+	return isHiddenThere && redact.GradeOf(use.Key, text) == redact.GradeCredential
 }
 
 // judgeKeysOfEnvFiles finds the credentials that a service's env_file no longer has.
@@ -274,7 +255,7 @@ func (j *valueJudge) judgeKeysOfEnvFiles(service string, spec *swarm.ServiceSpec
 	moved := valuesUnderNewKeys(before, wanted)
 	envFileOf := j.source.envFileFinder(service, spec)
 	for key, deployed := range sorted(before) {
-		if wanted[key] != "" || moved[deployed] || !isCredential(key, deployed) {
+		if wanted[key] != "" || moved[deployed] || redact.GradeOf(key, deployed) < redact.GradeCredential {
 			continue
 		}
 

@@ -163,6 +163,11 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 
 		{name: "deleted settings that plans hide", file: envFile, deploys: deploys{{appEnv: settings}, {appEnv: "\n"}}, has: "!KEY"},
 		{name: "a deleted number", file: withDefault, deploys: deploys{{dotEnv: "TOKEN=100"}, {dotEnv: "\n"}}, has: "change-me"},
+		{
+			name: "deleted settings with a credential's word", file: envFile, has: "!TOKEN",
+			deploys: deploys{{appEnv: "ACCESS_TOKEN_EXPIRES_IN=15m\nPASSWORD_MIN_LEN=12\nOAUTH_TOKEN_URL=https://example.com/token"}, {appEnv: "\n"}},
+		},
+		{name: "a deleted plain key", file: envFile, deploys: deploys{{appEnv: "STRIPE_KEY=live"}, {appEnv: "\n"}}, atStake: "STRIPE_KEY"},
 		{name: "a deleted plain password", file: envFile, deploys: deploys{{appEnv: "DB_PASS=shop"}, {appEnv: "\n"}}, atStake: "DB_PASS"},
 		{name: "a renamed key", file: envFile, deploys: deploys{{appEnv: "DB_PASS=live-1"}, {appEnv: "DB_PASSWORD=live-1"}}, has: "DB_PASSWORD"},
 		{name: "one of two equal keys", file: envFile, deploys: deploys{{appEnv: "A_PASS=x\nB_PASS=x"}, {appEnv: "A_PASS=x"}}, atStake: "B_PASS"},
