@@ -9,12 +9,12 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/knowndb"
 	loadapi "skein/manager/api/load"
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/api/specdefault"
-	"skein/manager/api/volume"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
@@ -63,8 +63,8 @@ func startsFirstByDefault(spec *swarm.ServiceSpec) bool {
 		return false
 	}
 
-	_, isDatabase := volume.DatabaseOf(container.Image)
-	if isDatabase || volume.IsRedisImage(container.Image) || slices.ContainsFunc(container.Mounts, holdsWrittenData) {
+	_, isDatabase := knowndb.OfImage(container.Image)
+	if isDatabase || slices.ContainsFunc(container.Mounts, holdsWrittenData) {
 		return false
 	}
 
