@@ -11,10 +11,10 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
+	"skein/manager/api/knowndb"
 	"skein/manager/api/load"
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
-	"skein/manager/api/volume"
 	"skein/runtime/reason"
 	"skein/runtime/shellquote"
 )
@@ -183,8 +183,8 @@ func (s *service) ceiling() int {
 
 // scaleBy is the fix that multiplies the running replicas.
 func (s *service) scaleBy(growth float64) Fix {
-	if known, isDatabase := volume.DatabaseOf(orZero(s.Spec.TaskTemplate.ContainerSpec).Image); isDatabase {
-		return Fix{}.WithNote("It runs %s, whose replicas would not share their data. Give it more CPU or memory.", known.Product)
+	if known, isDatabase := knowndb.OfImage(orZero(s.Spec.TaskTemplate.ContainerSpec).Image); isDatabase {
+		return Fix{}.WithNote("It runs %s, whose replicas would not share their data. Give it more CPU or memory.", known.Name)
 	}
 	if ceiling := s.ceiling(); ceiling > 0 {
 		return Fix{}.WithNote("The autoscaler has tried more replicas of %s than %d, and they did not help. Look at what they share: a service behind them, or the node's CPUs.", s.Spec.Name, ceiling)

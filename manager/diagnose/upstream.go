@@ -8,8 +8,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/health"
+	"skein/manager/api/knowndb"
 	"skein/manager/api/knownport"
-	"skein/manager/api/volume"
 )
 
 // This file finds the service that an overloaded one waits for, as nginx waits for php-fpm.
@@ -72,7 +72,7 @@ func hasVirtualIP(s swarm.Service, address netip.Addr) bool {
 // keepsOwnData reports whether a peer may be a database. Files that it shares with this service, such as code or uploads, are none.
 func (s *service) keepsOwnData(peer *service, port uint16) bool {
 	theirs := orZero(peer.Spec.TaskTemplate.ContainerSpec)
-	_, isDatabase := volume.DatabaseOf(theirs.Image)
+	_, isDatabase := knowndb.OfImage(theirs.Image)
 	if isDatabase || knownport.RankOf(swarm.PortConfig{TargetPort: uint32(port)}) == knownport.Backend {
 		return true
 	}

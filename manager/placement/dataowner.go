@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/knowndb"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -69,7 +70,7 @@ func dataMounts(spec *swarm.ServiceSpec) (mounts []mount.Mount) {
 
 	// Managers do not know which volumes an image declares, but that of a database usually has one.
 	if !hasVolume && volumes.WaitsForAnonymous(spec) {
-		if database, found := volume.DatabaseOf(container.Image); found && waitsAt(database.Directory) {
+		if database, found := knowndb.OfImage(container.Image); found && waitsAt(database.Directory) {
 			mounts = append(mounts, mount.Mount{Target: database.Directory})
 		}
 	}
@@ -143,8 +144,8 @@ func unsharedTargets(spec, other *swarm.ServiceSpec) (targets []string) {
 // service a name of its own.
 func programOf(spec *swarm.ServiceSpec) string {
 	image := spec.TaskTemplate.ContainerSpec.Image
-	if database, found := volume.DatabaseOf(image); found {
-		return database.Product
+	if database, found := knowndb.OfImage(image); found {
+		return database.Name
 	}
 	return image[strings.IndexByte(image, '@')+1:]
 }

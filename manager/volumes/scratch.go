@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/knowndb"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
@@ -35,7 +36,7 @@ func (c *Catalog) HasOnlyScratchFolders(svc *store.Service) bool {
 
 func (c *Catalog) writesOnlyScratch(svc *store.Service) bool {
 	container := containerOf(svc.Spec)
-	_, isDatabase := volume.DatabaseOf(container.Image)
+	_, isDatabase := knowndb.OfImage(container.Image)
 	hasAnonymousData := slices.ContainsFunc(c.Unnamed(svc.Spec), func(cp *Copy) bool { return !isCache(svc.Spec, cp) })
 	if isDatabase || hasAnonymousData {
 		return false
@@ -57,7 +58,7 @@ func (c *Catalog) writesOnlyScratch(svc *store.Service) bool {
 // IsDispensable reports whether what a service mounts at a path is, by all signs, only for logs, caches or temporary files.
 func IsDispensable(spec *swarm.ServiceSpec, storage volume.Storage, target string) bool {
 	container := containerOf(spec)
-	database, isDatabase := volume.DatabaseOf(container.Image)
+	database, isDatabase := knowndb.OfImage(container.Image)
 	_, directory := volume.DatabaseDirectory(container)
 
 	switch {

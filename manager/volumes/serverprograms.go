@@ -4,12 +4,12 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/knowndb"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
@@ -50,15 +50,8 @@ func (c *Catalog) programOf(spec *swarm.ServiceSpec) volume.Program {
 }
 
 func differOnlyInTag(a, b *swarm.ContainerSpec) bool {
-	repository := func(image string) string {
-		image, _, _ = strings.Cut(image, "@")
-		namespace, nameAndTag := path.Split(image)
-		name, _, _ := strings.Cut(nameAndTag, ":")
-		return namespace + name
-	}
-
 	sameCommand := slices.Equal(a.Command, b.Command) && slices.Equal(a.Args, b.Args)
-	return a.Image != b.Image && repository(a.Image) == repository(b.Image) && sameCommand
+	return a.Image != b.Image && knowndb.Repository(a.Image) == knowndb.Repository(b.Image) && sameCommand
 }
 
 func (c *Catalog) loadProgram(key string) volume.Program {

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/knowndb"
 	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
@@ -171,9 +172,9 @@ func (w Written) isLeftByImage(container *swarm.ContainerSpec, areas []area, ima
 	}
 
 	// PostgreSQL 18 declares the folder above its former directory, and keeps its files elsewhere in that.
-	known, _ := volume.DatabaseOf(container.Image)
-	namesDirectory := slices.ContainsFunc(container.Env, func(entry string) bool { return strings.HasPrefix(entry, known.Variable+"=") })
-	usesDefaultDirectory := w.isDatabase && known.Variable != "" && w.Path == known.Directory && !namesDirectory
+	known, _ := knowndb.OfImage(container.Image)
+	namesDirectory := slices.ContainsFunc(container.Env, func(entry string) bool { return strings.HasPrefix(entry, known.DirectoryVariable+"=") })
+	usesDefaultDirectory := w.isDatabase && known.DirectoryVariable != "" && w.Path == known.Directory && !namesDirectory
 
 	isNewParent := func(target string) bool {
 		return project.Within(w.target, target) && !slices.ContainsFunc(areas, func(a area) bool { return a.target == target })

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/moby/moby/api/types/container"
@@ -17,6 +16,7 @@ import (
 	"skein/agent/engine/files"
 	"skein/agent/engine/record"
 	"skein/agent/volumes"
+	"skein/manager/api/knowndb"
 	"skein/manager/api/redisargs"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
@@ -113,11 +113,7 @@ func (vs *Service) completeFolder(ctx context.Context, folder volumes.TaskFolder
 
 // isOtherProduct reports whether the names of an image say Redis where nextImage says Valkey, or the reverse.
 func isOtherProduct(names []string, nextImage string) bool {
-	productOf := func(image string) string {
-		image, _, _ = strings.Cut(image, "@")
-		product, _, _ := strings.Cut(path.Base(image), ":")
-		return product
-	}
+	productOf := func(image string) string { return path.Base(knowndb.Repository(image)) }
 	isSameProduct := func(name string) bool { return productOf(name) == productOf(nextImage) }
 
 	return slices.ContainsFunc(names, volume.IsRedisImage) && !slices.ContainsFunc(names, isSameProduct)

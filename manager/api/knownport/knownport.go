@@ -9,26 +9,26 @@ import (
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/knowndb"
 )
 
-// private has the TCP ports that files for a laptop publish, and that are seldom meant for the internet. It leaves out ports that web
-// apps use too, such as ClickHouse's 8123 (Home Assistant), debugpy's 5678 (n8n) and MinIO's 9000.
-var private = map[uint32]string{
-	// Databases
-	1433: "SQL Server", 1521: "Oracle", 2181: "ZooKeeper", 2379: "etcd", 3306: "MySQL", 5432: "PostgreSQL", 5984: "CouchDB",
-	6333: "Qdrant", 6379: "Redis", 6432: "PgBouncer", 7474: "Neo4j", 7687: "Neo4j", 9042: "Cassandra", 9200: "Elasticsearch",
-	9300: "Elasticsearch", 11211: "Memcached", 26257: "CockroachDB", 26379: "Redis Sentinel", 27017: "MongoDB",
+// private has the names of the products by their private TCP ports.
+var private = privatePorts()
 
-	// Brokers and their management pages
-	4222: "NATS", 5671: "RabbitMQ", 5672: "RabbitMQ", 6650: "Pulsar", 8161: "ActiveMQ", 8222: "NATS", 9092: "Kafka",
-	11300: "Beanstalkd", 15671: "RabbitMQ", 15672: "RabbitMQ", 29092: "Kafka", 61616: "ActiveMQ",
+func privatePorts() map[uint32]string {
+	names := map[uint32]string{}
+	for product := range knowndb.All() {
+		for _, port := range product.PrivatePorts {
+			names[port] = product.Name
+		}
+	}
+	return names
 }
 
-// debuggers are private too, unless they are published as a web app is: some APIs listen on 5005.
+// debuggers are private too, unless they are published as a web app is: some APIs listen on 5005. debugpy's 5678 is left
+// out, because n8n uses it.
 var debuggers = map[uint32]string{2345: "Go debugger", 5005: "Java debugger", 9222: "Chrome debugger", 9229: "Node.js debugger"}
-
-// mqtt is public, because devices connect to it from anywhere.
-var mqtt = []uint32{1883, 8883}
 
 // Private is a published port that leads to a well-known database, broker or debugger.
 type Private struct {
@@ -103,8 +103,10 @@ func rankPorts() map[string]Rank {
 
 	add(WebServer, 80, 443)
 	add(AppServer, 3000, 4000, 5000, 8000, 8080, 8443)
-	add(Backend, mqtt...)
-	add(Backend, slices.Collect(maps.Keys(private))...)
+	for product := range knowndb.All() {
+		add(Backend, product.PrivatePorts...)
+		add(Backend, product.PublicPorts...)
+	}
 	add(Backend, slices.Collect(maps.Keys(debuggers))...)
 	return table
 }

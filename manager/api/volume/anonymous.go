@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/knowndb"
 )
 
 // AnnotationVolumes is on the descriptor with which a daemon answers for an image by its digest. It is the JSON of the image's Volumes.
@@ -35,8 +37,8 @@ func NoteOnAnonymous(image string, holds bool) string {
 	}
 
 	// A database must not be advised to start empty.
-	if database, found := DatabaseOf(image); found {
-		return "anonymous volume: once " + database.Product + " has written to it, the task stays on that node"
+	if database, found := knowndb.OfImage(image); found {
+		return "anonymous volume: once " + database.Name + " has written to it, the task stays on that node"
 	}
 	return "anonymous volume: once its task has written to it, the task stays on that node. If it may start empty on another, set the label skein.volume.home=off"
 }

@@ -2,11 +2,12 @@ package volume
 
 import (
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/knowndb"
 )
 
 // HoldsDatabase reports whether a mount of a container is where a database or a broker keeps its files.
@@ -16,13 +17,13 @@ func HoldsDatabase(container *swarm.ContainerSpec, m mount.Mount) bool {
 	}
 	target := path.Clean(m.Target)
 
-	known, isKnown := DatabaseOf(container.Image)
+	known, isKnown := knowndb.OfImage(container.Image)
 	switch {
 	case !isKnown:
 		// An image that is built from a database's has a name of its own. The directory of Redis is one that any app may use.
-		return slices.ContainsFunc(databases, func(d Database) bool { return d.Directory == target && d.Product != productRedis })
+		return knowndb.IsDirectory(target) && target != CacheDirectory
 	case known.Directory == "":
 		return true // Any folder that it writes to may be the one.
 	}
-	return strings.HasPrefix(known.directoryOf(container)+"/", target+"/")
+	return strings.HasPrefix(directoryOf(known, container)+"/", target+"/")
 }

@@ -7,107 +7,43 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/knowndb"
 )
 
-// Database is a database or a message broker that Skein recognizes by the name of its image.
-type Database struct {
-	Product string
-	// Directory is where the usual image keeps its files, "" if Skein does not know.
-	Directory string
-	// Variable is the environment variable that names another directory.
-	Variable string
-
-	repositories []string // how the name of the repository ends
-	programs     []string // of its server
-	options      []string // of its server, which name the data directory; an earlier one overrides a later one
-	// versioned matches the directory of newer images, which has their version in it.
-	versioned string
-}
-
-const productRedis = "Redis"
-
-var databases = []Database{
-	{Product: "SQL Server", repositories: []string{"mssql/server"}, programs: []string{"sqlservr"}, Directory: "/var/opt/mssql/data"},
-	{
-		Product: "MySQL", repositories: []string{"mysql", "mariadb"}, programs: []string{"mysqld", "mariadbd"},
-		Directory: "/var/lib/mysql", options: []string{"--datadir"},
-	},
-	{
-		Product: "PostgreSQL", repositories: []string{"postgres", "postgis", "pgvector", "timescaledb"}, programs: []string{"postgres"},
-		Directory: "/var/lib/postgresql/data", versioned: "/var/lib/postgresql/[1-9][0-9]/docker", Variable: "PGDATA",
-		options: []string{"data_directory", "-cdata_directory", "--data_directory", "--data-directory", "-D"},
-	},
-	{
-		Product: productRedis, repositories: []string{"redis", "valkey"}, programs: []string{"redis-server", "valkey-server"},
-		Directory: "/data", options: []string{"--dir"},
-	},
-	{
-		Product: "Elasticsearch", repositories: []string{"elasticsearch"}, programs: []string{"elasticsearch", "eswrapper"},
-		Directory: "/usr/share/elasticsearch/data", options: []string{"-Epath.data", "path.data"},
-	},
-	{Product: "MongoDB", repositories: []string{"mongo"}, programs: []string{"mongod"}, Directory: "/data/db", options: []string{"--dbpath"}},
-	{Product: "etcd", repositories: []string{"etcd"}},
-	{Product: "Kafka", repositories: []string{"kafka", "cp-kafka"}},
-	{Product: "NATS", repositories: []string{"nats"}},
-	{Product: "RabbitMQ", repositories: []string{"rabbitmq"}},
-}
-
-// DatabaseOf returns what an image runs, whatever its registry and tag.
-func DatabaseOf(image string) (_ Database, found bool) {
-	image, _, _ = strings.Cut(image, "@")
-	namespace, nameAndTag := path.Split(image)
-	name, _, _ := strings.Cut(nameAndTag, ":")
-	repository := "/" + namespace + name
-	endsIn := func(ending string) bool { return strings.HasSuffix(repository, "/"+ending) }
-
-	for _, known := range databases {
-		if slices.ContainsFunc(known.repositories, endsIn) {
-			return known, true
-		}
-	}
-	return Database{}, false
-}
-
-func databaseOfProgram(name string) (_ Database, found bool) {
-	for _, known := range databases {
-		if slices.Contains(known.programs, name) {
-			return known, true
-		}
-	}
-	return Database{}, false
-}
+// This file finds the data directory of a database that package knowndb lists.
 
 // DatabaseDirectory returns the database of a container's image, whatever its tag, and where it keeps its files. Both are "" for other images.
 // The directory matters, because a database may also mount a folder of init scripts or dumps.
 func DatabaseDirectory(container *swarm.ContainerSpec) (product, directory string) {
-	known, _ := DatabaseOf(container.Image)
+	known, _ := knowndb.OfImage(container.Image)
 	if known.Directory == "" {
 		return "", ""
 	}
-	return known.Product, known.directoryOf(container)
+	return known.Name, directoryOf(known, container)
 }
 
-func (d Database) directoryOf(container *swarm.ContainerSpec) string {
-	return cmp.Or(d.chosenDirectory(container), d.defaultDirectory(container))
+func directoryOf(known knowndb.Image, container *swarm.ContainerSpec) string {
+	return cmp.Or(chosenDirectory(known, container), defaultDirectory(known.Layout, container))
 }
 
 // chosenDirectory returns the directory that the server's options or variables name, "" if they name none. A configuration file is not read.
-func (d Database) chosenDirectory(container *swarm.ContainerSpec) string {
+func chosenDirectory(known knowndb.Image, container *swarm.ContainerSpec) string {
 	// The same options mean something else to a client or a script, as in "pg_basebackup -D".
 	if command := slices.Concat(container.Command, container.Args); roleOf(command) == RoleServer {
-		for _, option := range d.options {
+		for _, option := range known.DirectoryOptions {
 			if directory := resolvePath(container, optionValue(unwrap(command), option)); directory != "" {
 				return directory
 			}
 		}
 	}
-	return d.directoryIn(container.Env)
+	return directoryIn(known.Layout, container.Env)
 }
 
 // directoryIn returns the directory that an environment names, "" if it names none.
-func (d Database) directoryIn(env []string) (directory string) {
+func directoryIn(layout knowndb.Layout, env []string) (directory string) {
 	for _, entry := range env {
-		if key, value, _ := strings.Cut(entry, "="); key == d.Variable && path.IsAbs(value) {
+		if key, value, _ := strings.Cut(entry, "="); key == layout.DirectoryVariable && path.IsAbs(value) {
 			directory = path.Clean(value)
 		}
 	}
@@ -115,17 +51,17 @@ func (d Database) directoryIn(env []string) (directory string) {
 }
 
 // defaultDirectory goes by the mounts, since a tag such as "latest" does not tell the version.
-func (d Database) defaultDirectory(container *swarm.ContainerSpec) string {
-	directory := d.Directory
+func defaultDirectory(layout knowndb.Layout, container *swarm.ContainerSpec) string {
+	directory := layout.Directory
 	for _, m := range container.Mounts {
 		target := path.Clean(m.Target)
-		if target == d.Directory {
+		if target == layout.Directory {
 			return target
 		}
 
 		// The mount may be the directory or its parent.
-		for _, candidate := range []string{target, path.Join(target, path.Base(d.versioned))} {
-			if matches, _ := path.Match(d.versioned, candidate); matches {
+		for _, candidate := range []string{target, path.Join(target, path.Base(layout.VersionedDirectory))} {
+			if matches, _ := path.Match(layout.VersionedDirectory, candidate); matches {
 				directory = candidate
 			}
 		}

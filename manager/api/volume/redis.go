@@ -1,12 +1,11 @@
 package volume
 
 import (
-	"path"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/knowndb"
 	"skein/manager/api/redisargs"
 )
 
@@ -14,9 +13,8 @@ import (
 
 // IsRedisImage reports whether an image is Redis or Valkey, whatever its registry and tag.
 func IsRedisImage(image string) bool {
-	image, _, _ = strings.Cut(image, "@")
-	repository, _, _ := strings.Cut(path.Base(image), ":")
-	return repository == "redis" || repository == "valkey"
+	known, _ := knowndb.OfImage(image)
+	return known.Name == knowndb.Redis
 }
 
 // IsCacheServer reports whether a container is a Redis or Valkey whose command and environment do not ask for persistence.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/knowndb"
 	"skein/manager/api/redisargs"
 )
 
@@ -22,16 +23,8 @@ const (
 	RoleServer
 )
 
-var (
-	// launchers are words that only pass the rest of a command on.
-	launchers      = []string{"docker-entrypoint.sh", "permissions_check.sh", "launch_sqlservr.sh", "exec", "tini", "dumb-init", "--"}
-	clientPrograms = []string{
-		"psql", "pg_dump", "pg_dumpall", "pg_restore", "pg_basebackup", "pg_receivewal", "pg_isready",
-		"mysql", "mysqldump", "mysqladmin", "mariadb", "mariadb-dump", "mariadb-admin", "mariadb-backup", "mariabackup",
-		"mongo", "mongosh", "mongos", "mongodump", "mongorestore", "mongoexport", "mongoimport",
-		"redis-cli", "redis-sentinel", "valkey-cli", "valkey-sentinel", "sqlcmd",
-	}
-)
+// launchers are words that only pass the rest of a command on.
+var launchers = []string{"docker-entrypoint.sh", "permissions_check.sh", "launch_sqlservr.sh", "exec", "tini", "dumb-init", "--"}
 
 // roleOf reads the entrypoint and the arguments that a service gives.
 func roleOf(command []string) Role {
@@ -41,7 +34,7 @@ func roleOf(command []string) Role {
 		return RoleServer
 	case slices.Contains(command, "--sentinel"):
 		return RoleClient
-	case !onlyConfigures(command) && slices.Contains(clientPrograms, path.Base(command[0])):
+	case !onlyConfigures(command) && knowndb.IsClient(path.Base(command[0])):
 		return RoleClient
 	case !onlyConfigures(command) && ServerProgram(command) == "":
 		return RoleScript
@@ -137,7 +130,7 @@ func ServerProgram(command []string) string {
 	}
 
 	program := path.Base(command[0])
-	if _, found := databaseOfProgram(program); !found {
+	if _, found := knowndb.OfProgram(program); !found {
 		return ""
 	}
 	return program
@@ -163,11 +156,11 @@ func ProgramOf(command, env, imageCommand, imageEnv []string) Program {
 		name = ServerProgram(imageCommand)
 	}
 
-	known, found := databaseOfProgram(name)
-	if !found || roleOf(command) == RoleClient || known.Product == productRedis && redisargs.SavesNothing(command, env) {
+	known, found := knowndb.OfProgram(name)
+	if !found || roleOf(command) == RoleClient || known.Name == knowndb.Redis && redisargs.SavesNothing(command, env) {
 		return Program{}
 	}
-	return Program{Name: name, Directory: known.directoryIn(imageEnv)}
+	return Program{Name: name, Directory: directoryIn(known.Layout, imageEnv)}
 }
 
 // SavesNothing reports whether a container is a Redis that cannot overwrite the files of another.

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/knowndb"
 	"skein/manager/api/redisargs"
 )
 
@@ -40,7 +41,7 @@ func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found boo
 
 	files, subpath := mountOf(container, directory)
 	command := slices.Concat(container.Command, container.Args)
-	s := Server{Product: known.Product, Role: roleOf(command), Command: command, Storage: StorageOf(files)}
+	s := Server{Product: known.Name, Role: roleOf(command), Command: command, Storage: StorageOf(files)}
 	if s.Role == RoleClient || s.Storage.ReadOnly || SavesNothing(container) {
 		return Server{}, false
 	}
@@ -48,25 +49,25 @@ func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found boo
 	if source := sourceOf(files); source != "" {
 		s.Directory = path.Join(source, subpath)
 	}
-	s.IsCache = s.Product == productRedis && s.Directory == "" && !redisargs.AsksForPersistence(command, container.Env)
-	s.MayShareDirectory = s.Product == productRedis && mayChooseRedisFiles(container)
+	s.IsCache = s.Product == knowndb.Redis && s.Directory == "" && !redisargs.AsksForPersistence(command, container.Env)
+	s.MayShareDirectory = s.Product == knowndb.Redis && mayChooseRedisFiles(container)
 	return s, true
 }
 
 // locateDatabase returns the database of a container and its data directory there, which is "" if Skein knows of none.
-func locateDatabase(container *swarm.ContainerSpec, seen Program) (known Database, directory string) {
-	known, _ = DatabaseOf(container.Image)
+func locateDatabase(container *swarm.ContainerSpec, seen Program) (known knowndb.Image, directory string) {
+	known, _ = knowndb.OfImage(container.Image)
 	if known.Directory == "" {
-		known, _ = databaseOfProgram(seen.Name)
+		known, _ = knowndb.OfProgram(seen.Name)
 	}
 	if known.Directory == "" {
-		return Database{}, ""
+		return knowndb.Image{}, ""
 	}
 
 	// The variable of an image is only the last resort, so that a derived image and its base agree on the directory.
-	directory = known.directoryOf(container)
+	directory = directoryOf(known, container)
 	files, _ := mountOf(container, directory)
-	if files.Target == "" && seen.Directory != "" && known.chosenDirectory(container) == "" {
+	if files.Target == "" && seen.Directory != "" && chosenDirectory(known, container) == "" {
 		return known, seen.Directory
 	}
 	return known, directory
@@ -80,7 +81,7 @@ func ExposesDatabase(m mount.Mount, container *swarm.ContainerSpec, seen Program
 
 	_, directory := locateDatabase(container, seen)
 	if directory == "" {
-		_, isDatabase := DatabaseOf(container.Image)
+		_, isDatabase := knowndb.OfImage(container.Image)
 		return isDatabase && m.Type == mount.TypeVolume // Any of them may have its files.
 	}
 

@@ -5,21 +5,22 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/knowndb"
 )
 
 // IsDatabaseWithData reports whether a container is the server of a well-known database whose files outlast its tasks, if only in an
 // anonymous volume. Caches, clients and backup sidecars are none.
 func IsDatabaseWithData(container *swarm.ContainerSpec) bool {
-	known, found := DatabaseOf(container.Image)
+	known, found := knowndb.OfImage(container.Image)
 	if !found {
 		return false
 	}
 
-	// Skein knows neither the directory nor the programs of such a product. The images of these two declare a volume.
+	// Skein knows neither the directory nor the programs of such a product.
 	if known.Directory == "" {
-		declaresVolume := known.Product == "RabbitMQ" || known.Product == "Kafka"
 		runsItsServer := len(container.Command)+len(container.Args) == 0
-		return slices.ContainsFunc(container.Mounts, keepsWrites) || declaresVolume && runsItsServer
+		return slices.ContainsFunc(container.Mounts, keepsWrites) || known.DeclaresVolume && runsItsServer
 	}
 
 	server, isServer := ServerOf(container, Program{})
@@ -28,7 +29,7 @@ func IsDatabaseWithData(container *swarm.ContainerSpec) bool {
 	}
 
 	// A script may start the server or make dumps. Only a mount of the data directory tells them apart.
-	files, _ := mountOf(container, known.directoryOf(container))
+	files, _ := mountOf(container, directoryOf(known, container))
 	if files.Target == "" {
 		return server.Role == RoleServer
 	}

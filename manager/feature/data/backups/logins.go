@@ -12,53 +12,12 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/knowndb"
 	"skein/manager/api/rotation"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 )
-
-// loginSetting is a name or password that an image reads only when its data directory is empty.
-type loginSetting struct {
-	variables  []string // an earlier one wins; each may also end in _FILE
-	fallback   string
-	isPassword bool
-}
-
-var (
-	postgresUser     = loginSetting{variables: []string{"POSTGRES_USER"}, fallback: "postgres"}
-	postgresDatabase = loginSetting{variables: []string{"POSTGRES_DB"}}
-	postgresPassword = loginSetting{variables: []string{"POSTGRES_PASSWORD"}, isPassword: true}
-
-	mysqlUser         = loginSetting{variables: []string{"MARIADB_USER", "MYSQL_USER"}}
-	mysqlDatabase     = loginSetting{variables: []string{"MARIADB_DATABASE", "MYSQL_DATABASE"}}
-	mysqlPassword     = loginSetting{variables: []string{"MARIADB_PASSWORD", "MYSQL_PASSWORD"}, isPassword: true}
-	mysqlRootPassword = loginSetting{variables: []string{"MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD"}, isPassword: true}
-)
-
-// loginRule is what Skein knows about the logins of one product.
-type loginRule struct {
-	settings []loginSetting
-	// reset returns the step that gives the restored database the target's passwords, if it can. It may be nil.
-	reset func(source, target databaseService) (_ backup.Step, found bool)
-}
-
-// loginRules are by volume.Database.Product. Redis and Elasticsearch take their passwords at each start.
-var loginRules = map[string]loginRule{
-	"PostgreSQL": {settings: []loginSetting{postgresUser, postgresDatabase, postgresPassword}, reset: resetPostgres},
-	"MySQL":      {settings: []loginSetting{mysqlUser, mysqlDatabase, mysqlPassword, mysqlRootPassword}, reset: resetMySQL},
-	"SQL Server": {settings: []loginSetting{{variables: []string{"MSSQL_SA_PASSWORD", "SA_PASSWORD"}, isPassword: true}}},
-	"MongoDB": {settings: []loginSetting{
-		{variables: []string{"MONGO_INITDB_ROOT_USERNAME"}},
-		{variables: []string{"MONGO_INITDB_DATABASE"}},
-		{variables: []string{"MONGO_INITDB_ROOT_PASSWORD"}, isPassword: true},
-	}},
-	"RabbitMQ": {settings: []loginSetting{
-		{variables: []string{"RABBITMQ_DEFAULT_USER"}, fallback: "guest"},
-		{variables: []string{"RABBITMQ_DEFAULT_VHOST"}, fallback: "/"},
-		{variables: []string{"RABBITMQ_DEFAULT_PASS"}, fallback: "guest", isPassword: true},
-	}},
-}
 
 // databaseService is a service with the contents of its secrets and configs.
 type databaseService struct {
@@ -118,14 +77,14 @@ func withFiles(tx store.ReadTx, spec *swarm.ServiceSpec) databaseService {
 
 // lookUp returns the variable by which the service has a setting, or "", and the setting's value.
 // The path of a file whose content the cluster lacks stands for that content.
-func (s databaseService) lookUp(setting loginSetting) (variable, value string) {
+func (s databaseService) lookUp(setting knowndb.Setting) (variable, value string) {
 	env := map[string]string{}
 	for _, entry := range s.container.Env {
 		name, text, _ := strings.Cut(entry, "=")
 		env[name] = text
 	}
 
-	for _, name := range setting.variables {
+	for _, name := range setting.Variables {
 		if env[name] != "" {
 			return name, env[name]
 		}
@@ -137,14 +96,14 @@ func (s databaseService) lookUp(setting loginSetting) (variable, value string) {
 			return name + fileSuffix, file
 		}
 	}
-	return "", setting.fallback
+	return "", setting.Default
 }
 
 // fileSuffix ends a variable that names the file which has the value.
 const fileSuffix = "_FILE"
 
 // differingVariable names a setting as the target does, or else as the source does. It returns "" if both have the same value.
-func differingVariable(source, target databaseService, setting loginSetting) string {
+func differingVariable(source, target databaseService, setting knowndb.Setting) string {
 	ofSource, sourceValue := source.lookUp(setting)
 	ofTarget, targetValue := target.lookUp(setting)
 	switch {
@@ -156,25 +115,26 @@ func differingVariable(source, target databaseService, setting loginSetting) str
 	return ofSource
 }
 
-// compareLogins returns nil if the target can log in to the source's data. Its result has no value of any variable.
-func compareLogins(source, target databaseService, isDump bool) *backup.LoginFix {
-	ofSource, _ := volume.DatabaseOf(source.container.Image)
-	ofTarget, _ := volume.DatabaseOf(target.container.Image)
-	if ofSource.Product != ofTarget.Product {
-		return nil
-	}
-	rule := loginRules[ofTarget.Product]
-
-	var names, passwords []string
-	for _, setting := range rule.settings {
-		switch variable := differingVariable(source, target, setting); {
-		case variable == "":
-		case setting.isPassword:
-			passwords = append(passwords, variable)
-		default:
-			names = append(names, variable)
+func differingVariables(source, target databaseService, settings ...knowndb.Setting) (variables []string) {
+	for _, setting := range settings {
+		if variable := differingVariable(source, target, setting); variable != "" {
+			variables = append(variables, variable)
 		}
 	}
+	return variables
+}
+
+// compareLogins returns nil if the target can log in to the source's data. Its result has no value of any variable.
+func compareLogins(source, target databaseService, isDump bool) *backup.LoginFix {
+	ofSource, _ := knowndb.OfImage(source.container.Image)
+	ofTarget, _ := knowndb.OfImage(target.container.Image)
+	if ofSource.Name != ofTarget.Name {
+		return nil
+	}
+
+	login := ofTarget.Login
+	names := differingVariables(source, target, login.User, login.Database)
+	passwords := differingVariables(source, target, login.Password, login.RootPassword)
 	if len(names)+len(passwords) == 0 {
 		return nil
 	}
@@ -190,16 +150,14 @@ func compareLogins(source, target databaseService, isDump bool) *backup.LoginFix
 		fix.Steps = append(fix.Steps, backup.Step{Text: text})
 	}
 	if len(passwords) > 0 {
-		fix.Steps = append(fix.Steps, rule.passwordStep(source, target, passwords))
+		fix.Steps = append(fix.Steps, passwordStep(login, source, target, passwords))
 	}
 	return fix
 }
 
-func (rule loginRule) passwordStep(source, target databaseService, variables []string) backup.Step {
-	if rule.reset != nil {
-		if step, found := rule.reset(source, target); found {
-			return step
-		}
+func passwordStep(login knowndb.Login, source, target databaseService, variables []string) backup.Step {
+	if step, found := resetStep(login, source, target); found {
+		return step
 	}
 	return backup.Step{Text: fmt.Sprintf("Log in to %s with the credentials of %s, and change the passwords to its own %s.",
 		target.name, source.name, strings.Join(variables, ", "))}

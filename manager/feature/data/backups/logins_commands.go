@@ -8,11 +8,12 @@ import (
 	"strings"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/knowndb"
 	"skein/runtime/shellquote"
 )
 
 // expansion returns what a shell in the container expands to the value of a setting, or "" if the service does not have it.
-func (s databaseService) expansion(setting loginSetting) string {
+func (s databaseService) expansion(setting knowndb.Setting) string {
 	variable, _ := s.lookUp(setting)
 	switch {
 	case variable == "":
@@ -28,16 +29,27 @@ func (s databaseService) execCommand(flags, script string) string {
 	return fmt.Sprintf("skein exec %s%s -- sh -c '%s'", flags, shellquote.Word(s.name), script)
 }
 
+// resetStep returns the step that gives the restored database the target's passwords, if a command can do that.
+func resetStep(login knowndb.Login, source, target databaseService) (_ backup.Step, found bool) {
+	switch login.Reset {
+	case knowndb.ResetByPsql:
+		return resetPostgres(login, source, target)
+	case knowndb.ResetByMySQL:
+		return resetMySQL(login, source, target)
+	}
+	return backup.Step{}, false
+}
+
 // resetPostgres needs no password of the source, since the official image trusts its local socket.
-func resetPostgres(source, target databaseService) (backup.Step, bool) {
-	password := target.expansion(postgresPassword)
+func resetPostgres(login knowndb.Login, source, target databaseService) (backup.Step, bool) {
+	password := target.expansion(login.Password)
 	if password == "" {
 		return backup.Step{}, false
 	}
 
 	// If the users differ, an earlier step adds or removes the variable.
-	user := target.expansion(postgresUser)
-	if user == "" || source.expansion(postgresUser) == "" {
+	user := target.expansion(login.User)
+	if user == "" || source.expansion(login.User) == "" {
 		user = "${POSTGRES_USER:-postgres}"
 	}
 
@@ -52,9 +64,9 @@ func resetPostgres(source, target databaseService) (backup.Step, bool) {
 // defineEscape is a shell function that escapes a text for a string in double quotes of MySQL.
 const defineEscape = `esc() { printf %s "$1" | sed "s/[\\\"]/\\\\&/g"; }; `
 
-func resetMySQL(source, target databaseService) (backup.Step, bool) {
-	rootPassword := target.expansion(mysqlRootPassword)
-	if rootPassword == "" || source.expansion(mysqlRootPassword) == "" {
+func resetMySQL(login knowndb.Login, source, target databaseService) (backup.Step, bool) {
+	rootPassword := target.expansion(login.RootPassword)
+	if rootPassword == "" || source.expansion(login.RootPassword) == "" {
 		return backup.Step{}, false // Root's password is random or empty.
 	}
 
@@ -62,8 +74,8 @@ func resetMySQL(source, target databaseService) (backup.Step, bool) {
 	change := func(account, password string) {
 		accounts = append(accounts, fmt.Sprintf(`%s IDENTIFIED BY \"$(esc "%s")\"`, account, password))
 	}
-	if differingVariable(source, target, mysqlPassword) != "" {
-		user, password := target.expansion(mysqlUser), target.expansion(mysqlPassword)
+	if differingVariable(source, target, login.Password) != "" {
+		user, password := target.expansion(login.User), target.expansion(login.Password)
 		if user == "" || password == "" {
 			return backup.Step{}, false
 		}
@@ -71,21 +83,21 @@ func resetMySQL(source, target databaseService) (backup.Step, bool) {
 	}
 
 	text := fmt.Sprintf("Give %s its own passwords again:", target.name)
-	login := `-p"` + rootPassword + `"`
+	passwordFlag := `-p"` + rootPassword + `"`
 	flags := ""
-	if differingVariable(source, target, mysqlRootPassword) != "" {
+	if differingVariable(source, target, login.RootPassword) != "" {
 		change("root", rootPassword)
 		change("root@localhost", rootPassword)
 		text = fmt.Sprintf("Give %s its own passwords again. The command asks for the root password of %s:", target.name, source.name)
-		login = "-p"
+		passwordFlag = "-p"
 		flags = "-it "
 	}
 
 	// Newer images of MariaDB have no program mysql.
 	client := "mysql"
-	if strings.HasPrefix(path.Base(target.container.Image), "mariadb") {
+	if path.Base(knowndb.Repository(target.container.Image)) == "mariadb" {
 		client = "mariadb"
 	}
-	script := fmt.Sprintf(`%s -uroot %s -e "ALTER USER IF EXISTS %s"`, client, login, strings.Join(accounts, ", "))
+	script := fmt.Sprintf(`%s -uroot %s -e "ALTER USER IF EXISTS %s"`, client, passwordFlag, strings.Join(accounts, ", "))
 	return backup.Step{Text: text, Command: target.execCommand(flags, defineEscape+script)}, true
 }

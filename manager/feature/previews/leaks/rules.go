@@ -10,13 +10,14 @@ import (
 	"strings"
 	"sync"
 
+	"skein/manager/api/knowndb"
 	"skein/manager/api/redact"
 )
 
 // patterns are compiled at their first use, so that no command starts slower for them.
 var patterns = sync.OnceValue(func() (p struct {
-	assignment, reference, url, token, noHost              *regexp.Regexp // of text
-	password, ownKey, ownSeed, server, ofData, ofStructure *regexp.Regexp // of names
+	assignment, reference, url, token, noHost      *regexp.Regexp // of text
+	password, ownKey, ownSeed, ofData, ofStructure *regexp.Regexp // of names
 }) {
 	p.assignment = regexp.MustCompile(`(?:define\(\s*["'](\w+)["'],|([A-Za-z][\w.-]*)(?:["'\]]*[ \t]*=>?|["']:|:[ \t]))` +
 		`[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|([^\s"'=;,{\[][^\s"';,]*))`)
@@ -31,9 +32,7 @@ var patterns = sync.OnceValue(func() (p struct {
 		`|(SESSION|COOKIE|JWT|CSRF|OTP|ENCRYPTION|FERNET|TOKEN)_(SECRET|KEY)|^(WORDPRESS_)?(AUTH|SECURE_AUTH|LOGGED_IN|NONCE)_KEY$|(ADMIN|SUPERUSER)_PASS`)
 	// WordPress, Strapi, Laravel, Django and Rails sign or encrypt with these.
 	p.ownSeed = regexp.MustCompile(`SALT$|^APP_(PREVIOUS_)?KEYS$|SECRET_KEY_FALLBACKS$|ENCRYPTION_PRIMARY_KEY$`)
-	p.server = regexp.MustCompile(`^(POSTGRES|POSTGRESQL|MYSQL|MARIADB|MONGO|MONGODB|MSSQL|REDIS|VALKEY|RABBITMQ|MINIO|MEILI|TYPESENSE|ELASTIC` +
-		`|CLICKHOUSE|COUCHDB|DOCKER_INFLUXDB)_|^REQUIREPASS$`)
-	p.ofData = regexp.MustCompile(`(DATABASE|DB|ELASTICSEARCH|OPENSEARCH|CLICKHOUSE)_UR[LI]$|DSN$`)
+	p.ofData = regexp.MustCompile(`(DATABASE|DB)_UR[LI]$|DSN$`)
 	p.ofStructure = regexp.MustCompile(`(^|[^_])KEYS?$|^SIG(NATURE)?$`)
 	return p
 })
@@ -103,7 +102,7 @@ func (s Stack) credentialsOfURLs(set setting) map[string]reach {
 		case password != "" && !isReference(password):
 			found[password] = leads
 		case leads == inside:
-		case isDataScheme(scheme), patterns().ofData.MatchString(set.name), redact.GradeOf(set.name, whole) == redact.GradeCredential:
+		case isDataURL(set.name, scheme), redact.GradeOf(set.name, whole) == redact.GradeCredential:
 			// The URL has a token, or is that of a database which lets in whoever knows its address.
 			found[whole] = outside
 		}
@@ -111,9 +110,14 @@ func (s Stack) credentialsOfURLs(set setting) map[string]reach {
 	return found
 }
 
-func isDataScheme(scheme string) bool {
-	families := []string{"postg", "mysql", "mariadb", "sqlserver", "mongodb", "redis", "valkey", "amqp", "nats", "kafka", "mqtt", "clickhouse", "smtp"}
-	return slices.ContainsFunc(families, func(family string) bool { return strings.HasPrefix(scheme, family) })
+// isDataURL reports whether a URL is that of a database or a broker, by its scheme or by the name of its setting.
+func isDataURL(name, scheme string) bool {
+	return knowndb.IsScheme(scheme) || knowndb.IsURLVariable(name) || patterns().ofData.MatchString(name)
+}
+
+// configuresServer reports whether a database or a broker reads a setting. REQUIREPASS stands for the option of Redis.
+func configuresServer(name string) bool {
+	return knowndb.IsServerVariable(name) || name == "REQUIREPASS"
 }
 
 // hostOf takes a URL, HOST:PORT or a host. It returns "" for the path of a socket.
@@ -148,7 +152,7 @@ func (s Stack) reachOfCredential(service Service, scope []setting, index int) re
 		return ownKey
 	case byAddress != unknown:
 		return byAddress
-	case service.Backend && p.server.MatchString(name), isPassword && slices.ContainsFunc(s.Services, namesBackend):
+	case service.Backend && configuresServer(name), isPassword && slices.ContainsFunc(s.Services, namesBackend):
 		return inside
 	}
 	return unknown
