@@ -322,6 +322,11 @@ func TestASecondReplicaIsRefused(t *testing.T) {
 		s.Labels["skein.autoscale.cpu"] = "70%"
 	}
 
+	asBitnami := func(spec *swarm.ServiceSpec) {
+		spec.TaskTemplate.ContainerSpec.Image = "bitnami/postgresql:17"
+		spec.TaskTemplate.ContainerSpec.Mounts[0].Target = "/bitnami/postgresql"
+	}
+
 	// The cluster has two nodes.
 	for _, test := range []struct {
 		name           string
@@ -335,6 +340,8 @@ func TestASecondReplicaIsRefused(t *testing.T) {
 		{name: "with a configuration file", before: edits{running("-c", "config_file=/pg.conf")}, change: edits{two}, refused: true},
 		{name: "of an image that a node has seen", before: edits{ofImage("acme/db:1")}, change: edits{two}, refused: true},
 		{name: "with its next tag", before: edits{ofImage("acme/db:1")}, change: edits{two, ofImage("acme/db:2")}, refused: true},
+		{name: "of an image with another layout", before: edits{asBitnami}, change: edits{two}, refused: true},
+		{name: "two that an earlier release did not know", before: edits{asBitnami, two}},
 		{name: "of another image", before: edits{ofImage("acme/backup")}, change: edits{two}},
 		{name: "of a script without data", before: edits{withoutMounts, running("/bench")}, change: edits{two}},
 		{name: "with a template", change: edits{three, storedIn("/srv/pg{{.Task.Slot}}")}},

@@ -174,7 +174,7 @@ func (w Written) isLeftByImage(container *swarm.ContainerSpec, areas []area, ima
 	// PostgreSQL 18 declares the folder above its former directory, and keeps its files elsewhere in that.
 	known, _ := knowndb.OfImage(container.Image)
 	namesDirectory := slices.ContainsFunc(container.Env, func(entry string) bool { return strings.HasPrefix(entry, known.DirectoryVariable+"=") })
-	usesDefaultDirectory := w.isDatabase && known.DirectoryVariable != "" && w.Path == known.Directory && !namesDirectory
+	usesDefaultDirectory := w.isDatabase && known.VersionedDirectory != "" && w.Path == known.Directory && !namesDirectory
 
 	isNewParent := func(target string) bool {
 		return project.Within(w.target, target) && !slices.ContainsFunc(areas, func(a area) bool { return a.target == target })

@@ -21,7 +21,7 @@ func unsavedDatabases(p project.Project, planned []volume.Planned) (notices []pr
 
 	for _, s := range p.Services {
 		container := s.Spec.TaskTemplate.ContainerSpec
-		if container == nil || volume.IsCacheServer(container) || len(backup.SettingsByVolume(s.Spec.Labels)) > 0 {
+		if container == nil || len(backup.SettingsByVolume(s.Spec.Labels)) > 0 {
 			continue
 		}
 
@@ -38,6 +38,9 @@ func unsavedDatabases(p project.Project, planned []volume.Planned) (notices []pr
 func getsAnonymousDataVolume(spec swarm.ServiceSpec, planned []volume.Planned) bool {
 	container := spec.TaskTemplate.ContainerSpec
 	_, directory := volume.DatabaseDirectory(container)
+	if volume.IsCache(container, directory) {
+		return false
+	}
 
 	for ; directory != "" && directory != "/"; directory = path.Dir(directory) {
 		name := volume.UnnamedName(spec.Name, 1, directory)

@@ -54,7 +54,7 @@ type Product struct {
 
 // Layout is what some images of a product have in common.
 type Layout struct {
-	// Repositories are how their names end, in any registry.
+	// Repositories are how their names end, in any registry. The longest ending counts: bitnami/redis is not laid out as redis is.
 	Repositories []string
 
 	// Directory is where they keep their files, "" if Skein does not know.
@@ -65,6 +65,11 @@ type Layout struct {
 	DirectoryVariable string
 	// DeclaresVolume says that images without a known Directory have a VOLUME for their files.
 	DeclaresVolume bool
+	// PersistsUnless is set for a cache that keeps its data by default. It is the variable whose value "no" turns that off.
+	PersistsUnless string
+
+	// OwnLogin replaces the Login of the product, if these images read other variables.
+	OwnLogin *Login
 }
 
 // Login has the names and passwords that an image reads only when its data directory is empty. It is empty for a product that takes its
@@ -102,19 +107,25 @@ type Image struct {
 func All() iter.Seq[Product] { return slices.Values(products) }
 
 // OfImage returns what an image runs, whatever its registry, tag and digest.
-func OfImage(image string) (_ Image, found bool) {
+func OfImage(image string) (known Image, found bool) {
 	repository := Repository(image)
 
+	longest := 0
 	for i := range products {
 		for _, layout := range products[i].Layouts {
 			for _, ending := range layout.Repositories {
-				if endsIn(repository, ending) {
-					return Image{Product: products[i], Layout: layout}, true
+				if len(ending) > longest && endsIn(repository, ending) {
+					known = Image{Product: products[i], Layout: layout}
+					longest = len(ending)
 				}
 			}
 		}
 	}
-	return Image{}, false
+
+	if known.OwnLogin != nil {
+		known.Login = *known.OwnLogin
+	}
+	return known, longest > 0
 }
 
 // endsIn compares whole parts of a name: my-postgres does not end in postgres.

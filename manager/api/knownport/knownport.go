@@ -26,6 +26,10 @@ func privatePorts() map[uint32]string {
 	return names
 }
 
+// newlyListed are the private ports that 0.16.0 took for public ones. One of them that is public already stays so, whereas a deploy
+// that leaves any other public is refused. It takes a list, because a stored spec does not tell which release has written it.
+var newlyListed = []uint32{6334, 7700, 8025, 33060}
+
 // debuggers are private too, unless they are published as a web app is: some APIs listen on 5005. debugpy's 5678 is left
 // out, because n8n uses it.
 var debuggers = map[uint32]string{2345: "Go debugger", 5005: "Java debugger", 9222: "Chrome debugger", 9229: "Node.js debugger"}
@@ -43,6 +47,9 @@ func (p Private) String() string {
 	}
 	return fmt.Sprintf("%d:%d (%s)", p.PublishedPort, p.TargetPort, p.Program)
 }
+
+// IsNewlyListed reports whether an earlier release took the port for a public one.
+func (p Private) IsNewlyListed() bool { return slices.Contains(newlyListed, p.TargetPort) }
 
 // PrivateOf returns the private ports of a spec, which may be nil, whatever their addresses. It goes by the port in the container.
 func PrivateOf(spec *swarm.ServiceSpec) (found []Private) {

@@ -20,6 +20,7 @@ func TestPrivateOf(t *testing.T) {
 		{name: "a number that the cluster chooses", ports: ports{{TargetPort: 9229}}, want: "[9229 (Node.js debugger)]"},
 		{name: "a debugger", ports: ports{{PublishedPort: 5005, TargetPort: 5005}}, want: "[5005:5005 (Java debugger)]"},
 		{name: "an API on a debugger's number", ports: ports{{PublishedPort: 8080, TargetPort: 5005}}, want: "[]"},
+		{name: "a second port of a store", ports: ports{{TargetPort: 6333}, {TargetPort: 6334}}, want: "[6333 (Qdrant) 6334 (Qdrant)]"},
 		{name: "MQTT", ports: ports{{TargetPort: 1883}, {TargetPort: 8883}}, want: "[]"},
 		{name: "UDP", ports: ports{{TargetPort: 5005, Protocol: "udp"}}, want: "[]"},
 		{name: "inside a range", ports: ports{{TargetPort: 27016}, {TargetPort: 27017}, {TargetPort: 27018}}, want: "[]"},

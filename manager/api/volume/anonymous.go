@@ -18,7 +18,10 @@ var cachePaths = []string{"/tmp", "/run", "/var/run", "/var/tmp", "/var/cache", 
 
 // IsCache reports whether the anonymous volume at a path in a service's containers is a cache, for which no task waits.
 func IsCache(container *swarm.ContainerSpec, target string) bool {
-	return IsCacheServer(container) || IsCachePath(target)
+	if IsCachePath(target) {
+		return true
+	}
+	return IsCacheServer(container) && (path.Clean(target) == CacheDirectory || !persistsByDefault(container))
 }
 
 // IsCachePath reports whether a path in a container is one where programs keep only what they can make again or do without.

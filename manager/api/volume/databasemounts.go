@@ -20,8 +20,8 @@ func HoldsDatabase(container *swarm.ContainerSpec, m mount.Mount) bool {
 	known, isKnown := knowndb.OfImage(container.Image)
 	switch {
 	case !isKnown:
-		// An image that is built from a database's has a name of its own. The directory of Redis is one that any app may use.
-		return knowndb.IsDirectory(target) && target != CacheDirectory
+		// An image that is built from a database's has a name of its own. A directory such as /data is one that any app may use.
+		return knowndb.IsDirectory(target) && path.Dir(target) != "/"
 	case known.Directory == "":
 		return true // Any folder that it writes to may be the one.
 	}

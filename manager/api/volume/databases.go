@@ -24,7 +24,7 @@ func DatabaseDirectory(container *swarm.ContainerSpec) (product, directory strin
 }
 
 func directoryOf(known knowndb.Image, container *swarm.ContainerSpec) string {
-	return cmp.Or(chosenDirectory(known, container), defaultDirectory(known.Layout, container))
+	return cmp.Or(chosenDirectory(known, container), defaultDirectory(known, container))
 }
 
 // chosenDirectory returns the directory that the server's options or variables name, "" if they name none. A configuration file is not read.
@@ -50,8 +50,25 @@ func directoryIn(layout knowndb.Layout, env []string) (directory string) {
 	return directory
 }
 
-// defaultDirectory goes by the mounts, since a tag such as "latest" does not tell the version.
-func defaultDirectory(layout knowndb.Layout, container *swarm.ContainerSpec) string {
+// defaultDirectory returns that of the image's layout. A service that mounts the directory of the product's usual image instead has
+// probably moved its data there, by a configuration file or a script.
+func defaultDirectory(known knowndb.Image, container *swarm.ContainerSpec) string {
+	own := directoryOfLayout(known.Layout, container)
+	usual := directoryOfLayout(known.Layouts[0], container)
+
+	if !isMounted(container, own) && isMounted(container, usual) {
+		return usual
+	}
+	return own
+}
+
+func isMounted(container *swarm.ContainerSpec, directory string) bool {
+	files, _ := mountOf(container, directory)
+	return files.Target != ""
+}
+
+// directoryOfLayout goes by the mounts, since a tag such as "latest" does not tell the version.
+func directoryOfLayout(layout knowndb.Layout, container *swarm.ContainerSpec) string {
 	directory := layout.Directory
 	for _, m := range container.Mounts {
 		target := path.Clean(m.Target)

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -18,12 +19,27 @@ func IsRedisImage(image string) bool {
 }
 
 // IsCacheServer reports whether a container is a Redis or Valkey whose command and environment do not ask for persistence.
+// That settles its CacheDirectory. For other paths, ask IsCache.
 func IsCacheServer(container *swarm.ContainerSpec) bool {
 	command := slices.Concat(container.Command, container.Args)
 	return IsRedisImage(container.Image) && !redisargs.AsksForPersistence(command, container.Env)
 }
 
-// CacheDirectory is where those images keep their files. Since Redis 8 they no longer declare it as a volume.
+// persistsByDefault reports whether a Redis keeps its data although nobody has asked for that, as Bitnami's does. Those images declare no
+// volume, so the data lasts only if the service mounts its directory.
+func persistsByDefault(container *swarm.ContainerSpec) bool {
+	known, _ := knowndb.OfImage(container.Image)
+	if known.PersistsUnless == "" || SavesNothing(container) {
+		return false
+	}
+
+	isTurnedOff := strings.EqualFold(variableIn(container.Env, known.PersistsUnless), "no")
+	directory := directoryOf(known, container)
+	files, _ := mountOf(container, directory)
+	return !isTurnedOff && directory != CacheDirectory && keepsWrites(files)
+}
+
+// CacheDirectory is where the usual images keep their files. Since Redis 8 they no longer declare it as a volume.
 const CacheDirectory = "/data"
 
 // undeclaredCache stands for the path in an UndeclaredCacheName.

@@ -25,7 +25,7 @@ type Server struct {
 	// Directory is the same for two servers of a node that have the same files, once its templates are filled in. It is "" if no other
 	// container can mount them.
 	Directory string
-	// IsCache marks a Redis that neither asks for persistence nor has a Directory.
+	// IsCache marks a Redis that neither persists nor has a Directory.
 	IsCache bool
 	// MayShareDirectory marks a Redis that may have file names of its own. Several of those often use one folder.
 	MayShareDirectory bool
@@ -49,7 +49,9 @@ func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found boo
 	if source := sourceOf(files); source != "" {
 		s.Directory = path.Join(source, subpath)
 	}
-	s.IsCache = s.Product == knowndb.Redis && s.Directory == "" && !redisargs.AsksForPersistence(command, container.Env)
+
+	persists := redisargs.AsksForPersistence(command, container.Env) || persistsByDefault(container)
+	s.IsCache = s.Product == knowndb.Redis && s.Directory == "" && !persists
 	s.MayShareDirectory = s.Product == knowndb.Redis && mayChooseRedisFiles(container)
 	return s, true
 }
