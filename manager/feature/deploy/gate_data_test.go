@@ -158,6 +158,10 @@ func TestWhichEditsAbandonData(t *testing.T) {
 			name: "PostgreSQL 18 ran with that mount before", before: shop(app("db", "postgres:18", storedIn("pg:"+pgData))),
 			after: shop(app("db", "postgres:18.1", storedIn("pg:"+pgData))), imageVolume: "/var/lib/postgresql",
 		},
+		{
+			name: "Bitnami's image has a volume above its directory", before: shop(app("db", "bitnami/postgresql:17", storedIn("pg:/bitnami/postgresql/data"))),
+			after: shop(app("db", "bitnami/postgresql:17.1", storedIn("pg:/bitnami/postgresql/data"))), nextVolumes: []string{"/bitnami/postgresql"},
+		},
 		{name: "Redis 8", before: shop(app("db", "redis:7", storedIn(), persists)), after: shop(app("db", "redis:8", storedIn(), persists)), imageVolume: "/data", nextVolumes: []string{}},
 
 		{name: "a stateless service is removed", before: shop(db("pg:/d"), web()), after: shop(db("pg:/d"))},

@@ -25,6 +25,12 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 			spec.Labels = map[string]string{}
 		}
 
+		// An upgrade must neither close the port nor refuse the unchanged file. See markKeptPorts for its label.
+		if isPublic && deployed.Labels[key] == "" && port.IsNewlyListed() {
+			p.NoticeAbout(project.Warns, subject, `stays open to everybody who can reach a node. To close it, put "127.0.0.1:" before it`)
+			continue
+		}
+
 		// Nobody can allow anything for a preview, so its ports close.
 		if !isPublic || !p.isGated() {
 			spec.Labels[key] = hostaddr.Loopback
@@ -40,6 +46,18 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 		if deployed.Labels[key] != hostaddr.Public {
 			p.facts.PublicPorts = append(p.facts.PublicPorts, PublicPort{Service: spec.Name, Private: port})
 		}
+	}
+}
+
+// markKeptPorts labels the ports that decidePrivatePorts has left public, in a spec that is written anyway. The label alone must not
+// be a change, since that would run the stack's hooks, and start a service that was scaled to 0.
+func (p *planner) markKeptPorts(spec *swarm.ServiceSpec) {
+	if p.intent != project.IntentDeploy || p.isPreview {
+		return
+	}
+
+	for _, port := range hostaddr.Undecided(spec) {
+		spec.Labels[hostaddr.Key(port.PortConfig)] = hostaddr.Public
 	}
 }
 

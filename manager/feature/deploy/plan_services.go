@@ -129,8 +129,10 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 		p.target.add(tx, svc)
 		if st.Action = p.action(tx, have, svc, want); st.Action != project.Update {
 			svc.Spec = have.Spec
-			p.target.add(tx, svc)
+		} else {
+			p.markKeptPorts(svc.Spec)
 		}
+		p.target.add(tx, svc)
 	})
 	return nil
 }
