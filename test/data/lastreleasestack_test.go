@@ -2,6 +2,7 @@ package data
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 )
 
 // operatedStack takes the version of web. Its hook notes each run in the database's volume.
+// Releases up to 0.16.0 know neither the images of pg and search as databases, nor the ports of search as private.
 const operatedStack = `name: shop
 x-app: &app
   image: plain:1
@@ -24,6 +26,20 @@ services:
   db: {<<: *app, volumes: ["db:/data"]}
   worker: {<<: *app, depends_on: [db], profiles: [jobs]}
   built: {<<: *app, image: built, build: built}
+  pg:
+    <<: *app
+    image: bitnami/postgresql:17
+    volumes: ["pg:/bitnami/postgresql"]
+    deploy: &twice
+      replicas: 2
+      placement: {constraints: [node.role==worker]}
+      update_config: {monitor: 1s}
+  search:
+    <<: *app
+    image: getmeili/meilisearch:1
+    command: [sh, -c, "busybox httpd -p 8025 -h /data; exec busybox httpd -f -p 7700 -h /data"]
+    ports: ["7700:7700", "8025:8025"]
+    deploy: *twice
   migrate:
     image: plain:1
     command: [sh, -c, "echo -n x >>/data/migrations"]
@@ -42,6 +58,7 @@ secrets:
   token: {file: token.txt}
 volumes:
   db: {}
+  pg: {}
 `
 
 const operatedDockerfile = "FROM plain:1\nCOPY Dockerfile /\n"
@@ -70,6 +87,9 @@ func upgradeOperatedStack(t *testing.T, from release, cluster, dockerfile string
 		stage.reach()
 		s.do(manager, "changes: []", "plan", "--format", "changes: {{.Changes}}")
 		s.do(manager, "", "deploy", "--yes")
+		if from == lastRelease {
+			s.deployWithClient(from.binary(t))
+		}
 		s.wantOperatedStack(2)
 		if now := s.allContainers(); !slices.Equal(now, containers) {
 			t.Fatalf("with %s, the containers are %v; before: %v", stage.name, now, containers)
@@ -78,13 +98,28 @@ func upgradeOperatedStack(t *testing.T, from release, cluster, dockerfile string
 
 	s.do(manager, "", "rollback", "shop_web")
 	s.wantOperatedStack(1)
+
+	s.do(manager, "", "scale", "--detach", "shop_pg=1")
+	s.fails("would start a second PostgreSQL on volume shop_pg", "scale", "shop_pg=2")
+}
+
+// deployWithClient deploys the project with another command line than the site's.
+func (s *site) deployWithClient(binary string) {
+	s.t.Helper()
+	own := s.Binary
+	defer func() { s.Binary = own }()
+
+	s.Binary = binary
+	s.do(manager, "", "deploy", "--yes")
 }
 
 // operateStack deploys two versions, and then scales web, rotates its secret and sets its variable. The folder keeps the leaked values.
 func (s *site) operateStack() {
 	s.Setenv("MIGRATION_TOKEN", "from-the-shell-of-ci")
 	s.do(manager, "", "cluster", "set", "node.down-grace=1h")
-	s.importBusybox("plain:1")
+	for _, image := range []string{"plain:1", "bitnami/postgresql:17", "getmeili/meilisearch:1"} {
+		s.importBusybox(image)
+	}
 	s.writeFiles(s.dir, map[string]string{
 		".env":        "COMPOSE_PROFILES=jobs\nKEY=leaked-key\n",
 		"token.txt":   "leaked-token",
@@ -110,6 +145,8 @@ func (s *site) wantOperatedStack(version int) {
 	s.awaitWeb(fmt.Sprintf("%d fresh-key fresh-token", version))
 	s.awaitRouteStatus(staffPassword, http.StatusOK)
 	s.awaitRouteStatus("", http.StatusUnauthorized)
+	s.awaitPublicPort("7700")
+	s.awaitPublicPort("8025")
 	databases := s.replicas()["db"]
 	if len(databases) != 1 {
 		s.t.Fatalf("db has %d containers", len(databases))
@@ -135,6 +172,23 @@ func (s *site) awaitWeb(want string) {
 		}
 		return slices.Equal(answers, []string{want, want}), strings.Join(answers, ", ")
 	})
+}
+
+// awaitPublicPort asks each node for a file of search, from outside.
+func (s *site) awaitPublicPort(port string) {
+	s.t.Helper()
+	browser := http.Client{Timeout: lab.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+
+	for _, n := range s.Nodes {
+		s.Eventually(lab.Patience, fmt.Sprintf("port %s of %s is public", port, n.Name), func() (bool, string) {
+			response, err := browser.Get("http://" + net.JoinHostPort(n.Address, port) + "/shipped")
+			if err != nil {
+				return false, err.Error()
+			}
+			response.Body.Close()
+			return response.StatusCode == http.StatusOK, response.Status
+		})
+	}
 }
 
 // awaitRouteStatus asks each node for the route of web. Without a password it does not log in.
