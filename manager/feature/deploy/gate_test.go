@@ -65,7 +65,7 @@ func TestOnlyTheVeryNameOpensTheGate(t *testing.T) {
 func TestAClientWithoutTheFlagIsToldToUpgrade(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(shop(app("web", "v1", routedAt("a.test"))), project.Succeeded)
-		c.refuses("apply", shop(app("web", "v1")), "upgrade this client and pass --allow a.test")
+		c.refuses("apply", shop(app("web", "v1")), `add "allow=a.test" to the query`)
 	})
 }
 

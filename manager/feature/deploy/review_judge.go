@@ -3,10 +3,10 @@ package deploy
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"slices"
 
 	"skein/manager/api/project"
-	"skein/runtime/shellquote"
 )
 
 // Rule finds one kind of risk. It compares the stack before and after, so a bad state that a deploy leaves as it is never stops one.
@@ -67,8 +67,7 @@ func Judge(risks []project.Risk, allowed []string, knowsGate bool) (notices []pr
 
 		refusal := risk.Refusal()
 		if !knowsGate {
-			refusal.Text += fmt.Sprintf(". If this is meant, upgrade this client and pass --allow %s. In the API, that is the query %q",
-				shellquote.Word(risk.Name), project.AllowQuery)
+			refusal.Text += fmt.Sprintf(". If this is meant, add %q to the query", url.Values{project.AllowQuery: {risk.Name}}.Encode())
 		}
 		notices = append(notices, refusal)
 	}

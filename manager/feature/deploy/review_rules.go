@@ -43,11 +43,11 @@ var Rules = []Rule{
 		Code: project.RiskMissingFiles, For: withFiles, When: BeforeBuilds, Check: onNodes(project.RiskMissingFiles),
 		Refuses: "first binds a path of the project that has files and [is not uploaded](compose.md#files-of-the-project)",
 		Name:    "the path, such as `./dist`",
-		Unless:  "the nodes of its tasks have those files or data there, it is a database's directory, or `x-skein.binds` decides",
+		Unless:  "the nodes of its tasks have those files there or have reported data there, it is a database's directory, or `x-skein.binds` decides",
 	},
 	{
 		Code: project.RiskHidingUpload, For: withFiles, When: BeforeBuilds, Check: onNodes(project.RiskHidingUpload),
-		Refuses: "adds `:ro` to a bind, or first has files at a read-only one, while the nodes have other files there",
+		Refuses: "adds `:ro` to a bind, or first has files at a read-only one, while the nodes have other files there that they have not reported",
 		Name:    "the path",
 		Unless:  "a service still writes there, or `x-skein.binds` decides",
 	},
@@ -71,7 +71,7 @@ var Rules = []Rule{
 		Code: project.RiskChangedDevice, For: withFiles, Check: (*Change).changedDeviceRisks,
 		Refuses: "changes the `device` of a volume with `o: bind`, or gives it a relative one",
 		Name:    "the volume",
-		Unless:  "the volume gets a new name too, and has no written data",
+		Unless:  "the device is absolute, and the volume gets a new name and has no written data",
 	},
 	{
 		Code: project.RiskSplitVolume, For: withFiles, Check: (*Change).splitVolumeRisks,
@@ -123,13 +123,13 @@ var Rules = []Rule{
 		Code: project.RiskFailedRelease, For: withFiles, Check: (*Change).failedReleaseRisks,
 		Refuses: "promotes from a stack whose [latest deploy has failed or was rolled back](build.md#when-a-promotion-is-refused)",
 		Name:    "that deploy, such as `staging.7`",
-		Unless:  "your checkout is at the commit of the promoted images",
+		Unless:  "your checkout is at the commit of the promoted images, without the edits that have failed",
 	},
 	{
 		Code: project.RiskOtherBuild, For: withFiles, Check: (*Change).otherBuildRisks,
 		Refuses: "promotes an image that was [built with other arguments, another target or other platforms](build.md#when-a-promotion-is-refused)",
 		Name:    "the argument, `SERVICE.target` or `SERVICE.platforms`",
-		Unless:  "the stack runs that image already",
+		Unless:  "the stack runs that image already, and asks for the same as at its promotion",
 	},
 	{
 		Code: project.RiskOthersRelease, For: withFiles, Check: (*Change).otherProjectRisks,
@@ -220,14 +220,14 @@ var Rules = []Rule{
 	{
 		Code: project.RiskOpenPort, For: withFiles, Check: (*Change).openPortRisks,
 		Refuses: "adds a public port that leads past a route's password or allowlist",
-		Name:    "the published port",
+		Name:    "the published port, or else the container's",
 		Unless:  "the port has a loopback or private address, or that port of the container was public before",
 	},
 	{
 		Code: project.RiskPublicDatabase, For: onlyDeploy, Check: (*Change).publicDatabaseRisks,
 		Refuses: "leaves a [database's port](../concepts/networking.md#database-ports-are-private) public",
-		Name:    "the published port",
-		Unless:  "the file gives it an address, such as `127.0.0.1` or `0.0.0.0`, or the command is `stack deploy`",
+		Name:    "the published port, or else the container's",
+		Unless:  "the file gives it an address, such as `127.0.0.1` or `0.0.0.0`, the command is `stack deploy`, or [0.16.0 did not list the port](networking.md#private-ports)",
 	},
 	{
 		Code: project.RiskKeptNetwork, For: withFiles, Check: ofClient(project.RiskKeptNetwork),
@@ -237,7 +237,7 @@ var Rules = []Rule{
 	},
 	{
 		Code: project.RiskHiddenApp, For: withFiles, Check: (*Change).hiddenAppRisks,
-		Refuses: "adds an app that its [proxy would not find](compose.md#proxies-that-use-dockersock)",
+		Refuses: "adds an app, or labels for a proxy to one, that its [proxy would not find](compose.md#proxies-that-use-dockersock)",
 		Name:    "the service",
 		Unless:  "it has a route or a published port",
 	},
