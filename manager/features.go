@@ -26,6 +26,7 @@ import (
 	"skein/manager/feature/data/volumeserver"
 	"skein/manager/feature/decisions"
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/logsearch"
 	"skein/manager/feature/metrics"
 	"skein/manager/feature/outbound"
@@ -84,11 +85,11 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
 	writers.NodeID = m.cfg.NodeID
-	copies := standbys.New(env, writers, deploy.StandbysInTransit)
+	copies := standbys.New(env, writers, ledger.StandbysInTransit)
 	judge.Forecaster.BootWaits = copies.ForecastBootWaits
 	saved.CheckMove = copies.CheckMove
 	volumes.Seeds = deploy.SeedResolver(env)
-	volumes.External = deploy.ExternalVolumes
+	volumes.External = ledger.ExternalVolumes
 	volumes.OfOtherStacks = deploy.VolumesOfOtherStacks
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)

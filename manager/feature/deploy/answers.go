@@ -12,19 +12,14 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/runtime/reason"
 )
 
-// judgesSite reports whether the verdict depends on answers. A rollback's does not, nor that of Docker's own command.
-func (r *record) judgesSite() bool {
-	judged := r.Source == project.FromProject || r.Source == project.FromEnv
-	return judged && isResponsibleForAny(r.Steps)
-}
-
 // openSite records how the site answers before the first write.
 func (p *pass) openSite() {
-	hasBegun := slices.ContainsFunc(p.Steps, func(st *step) bool { return !st.Written.IsZero() })
-	if p.Site != nil || hasBegun || !p.judgesSite() {
+	hasBegun := slices.ContainsFunc(p.Steps, func(st *ledger.Step) bool { return !st.Written.IsZero() })
+	if p.Site != nil || hasBegun || !p.JudgesSite() {
 		return
 	}
 	p.Site = p.inheritedSite()
@@ -36,17 +31,17 @@ func (p *pass) openSite() {
 
 // leaveOutUndoneDeploy keeps the errors of a deploy that was just rolled back, by itself or on request, out of the site's usual ones.
 func (p *pass) leaveOutUndoneDeploy() {
-	last := load(p.tx, project.ID(p.Stack, p.Revision-1))
+	last := ledger.Load(p.tx, project.ID(p.Stack, p.Revision-1))
 	if p.Site == nil || last == nil {
 		return
 	}
 
-	var undone *record
+	var undone *ledger.Record
 	switch {
 	case last.State == project.RolledBack:
 		undone = last
 	case last.State == project.Succeeded && last.Source == project.FromRollback:
-		undone = load(p.tx, project.ID(p.Stack, p.Revision-2))
+		undone = ledger.Load(p.tx, project.ID(p.Stack, p.Revision-2))
 	}
 	if undone != nil && undone.Site != nil {
 		p.listener.LeaveOutFailedChange(p.tx, p.Site, undone.Site, last.Ended)
@@ -56,12 +51,12 @@ func (p *pass) leaveOutUndoneDeploy() {
 // inheritedSite returns the site as the previous deploy found it, if that one has left a version running that may have made it worse.
 // Repeating that deploy must not make a bad version its own baseline.
 func (p *pass) inheritedSite() *answers.Record {
-	last := load(p.tx, project.ID(p.Stack, p.Revision-1))
+	last := ledger.Load(p.tx, project.ID(p.Stack, p.Revision-1))
 	if last == nil {
 		return nil
 	}
 	site := last.Site
-	if !slices.ContainsFunc(p.Steps, func(st *step) bool { return st.Inherited && site.Unproven(st.Name) }) {
+	if !slices.ContainsFunc(p.Steps, func(st *ledger.Step) bool { return st.Inherited && site.Unproven(st.Name) }) {
 		return nil
 	}
 	return &answers.Record{Services: site.Services, Routes: site.Routes, Suspicions: site.Suspicions}
@@ -74,7 +69,7 @@ func (p *pass) change() answers.Change {
 		if want := p.target.Services[st.Name].Spec; want != nil && !rollout.ComparesAnswers(want.Labels) {
 			change.Exempt = append(change.Exempt, st.Name)
 		}
-		if st.stake().isResponsible() && (st.State != project.Waiting || p.isNext(st)) {
+		if st.Stake().IsResponsible() && (st.State != project.Waiting || p.isNext(st)) {
 			change.Services[st.Name] = p.phaseOf(st)
 		}
 	}
@@ -83,16 +78,16 @@ func (p *pass) change() answers.Change {
 
 // wouldRollBack reports whether the deploy would be rolled back for a fault of a service.
 func (p *pass) wouldRollBack(service string) bool {
-	return !p.step(service).declinesRollback() && p.noRollback(p.fallback(), &project.Cause{Service: service}) == ""
+	return !stepDeclinesRollback(p.Step(service)) && p.noRollback(p.fallback(), &project.Cause{Service: service}) == ""
 }
 
 // isNext reports whether a waiting step will begin before the site is judged.
-func (p *pass) isNext(st *step) bool {
+func (p *pass) isNext(st *ledger.Step) bool {
 	mayWaitForEver := p.hasStep(project.Failed) && !p.hasStep(project.Running)
-	return st.Phase <= phaseMain && !mayWaitForEver
+	return st.Phase <= ledger.PhaseMain && !mayWaitForEver
 }
 
-func (p *pass) phaseOf(st *step) answers.Phase {
+func (p *pass) phaseOf(st *ledger.Step) answers.Phase {
 	switch status := p.status[st.Name]; {
 	case st.State == project.Waiting:
 		return answers.Planned
@@ -100,7 +95,7 @@ func (p *pass) phaseOf(st *step) answers.Phase {
 		return answers.Left
 	case st.State == project.Succeeded:
 		return answers.Done
-	case st.wasFailing(): // The site does not wait for it.
+	case st.WasFailing(): // The site does not wait for it.
 		return answers.Ready
 	case status.Patient, status.Ready == 0:
 		return answers.Starting
@@ -121,7 +116,7 @@ func (p *pass) judgeSite() *failure {
 		// An answer that is merely on its way is not worth showing for a service that stays as it is.
 		detail, waits := p.heard.Waits[st.Name]
 		hasBegun := st.State == project.Running || st.State == project.Succeeded
-		if waits && hasBegun && (st.stake().isResponsible() || detail != "") {
+		if waits && hasBegun && (st.Stake().IsResponsible() || detail != "") {
 			st.State = project.Running
 			st.Detail = cmp.Or(detail, st.Detail)
 		}
@@ -130,13 +125,13 @@ func (p *pass) judgeSite() *failure {
 	if fault == nil {
 		return nil
 	}
-	f := &failure{cause: clone(&fault.Cause), whyNoRollback: fault.Excuse}
+	f := &failure{cause: ledger.Clone(&fault.Cause), whyNoRollback: fault.Excuse}
 	// What the deploy has brought is no worse than what it found, so no later failure takes it back.
 	f.stands = fault.IsInnocent() && !p.hasStep(project.Failed)
 	for _, name := range fault.Services {
-		st := p.step(name)
+		st := p.Step(name)
 		st.State = project.Failed
-		if st.declinesRollback() {
+		if stepDeclinesRollback(st) {
 			f.whyNoRollback = cmp.Or(f.whyNoRollback, st.Name+" has failure_action: "+st.FailureAction)
 		}
 	}
@@ -150,17 +145,10 @@ func (p *pass) awaitsAnswers() bool { return len(p.heard.Waits) > 0 }
 func (p *pass) holdOldTasks() {
 	switch p.State {
 	case project.Running:
-		p.heard.Hold(p.tx, p.target.serviceIDs())
+		p.heard.Hold(p.tx, p.target.ServiceIDs())
 	case project.RollingBack:
-		answers.HoldForRollback(p.tx, p.target.serviceIDs())
+		answers.HoldForRollback(p.tx, p.target.ServiceIDs())
 	}
-}
-
-func (r revision) serviceIDs() (ids []string) {
-	for _, name := range keys(r.Services) {
-		ids = append(ids, r.Services[name].ID)
-	}
-	return ids
 }
 
 // pauseRegressed stops the updates that failed for their answers and are not rolled back. The orchestrator sees only healthy tasks, and
@@ -182,10 +170,10 @@ func (p *pass) pauseRegressed() {
 			continue
 		}
 		wrote := p.target.Services[st.Name].Spec
-		if wrote == nil || !runsTasksOf(svc.Spec, wrote) {
+		if wrote == nil || !ledger.RunsTasksOf(svc.Spec, wrote) {
 			continue // the update is somebody else's
 		}
-		p.tx.Add(expectService(svc))
+		p.tx.Add(ledger.ExpectService(svc))
 		p.tx.Add(&api.Change{Kind: &api.Change_UpdateStatus{UpdateStatus: &api.UpdateStatus{
 			ServiceId: svc.Id, State: string(swarm.UpdateStatePaused), Started: svc.UpdateStatus.Started,
 			Message: "update paused: " + fault.Cause.Message, Reason: reason.Reason{Code: reason.DeployFailed}.Encode(),

@@ -13,16 +13,9 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
-
-// newRoutesVerdict is what the tests of a deploy's new routes have shown.
-type newRoutesVerdict struct {
-	// Failing names the services none of whose routes has worked. Later deploys test them again.
-	Failing []string `json:",omitempty"`
-	// Down has what their test requests got.
-	Down []answers.Down `json:",omitempty"`
-}
 
 // judgeNewRoutes runs when all steps are done, since a post-deploy hook may be what makes the site work. It returns the cause for which the
 // deploy fails, if any, or reports that the verdict has to wait.
@@ -30,7 +23,7 @@ func (p *pass) judgeNewRoutes() (cause *project.Cause, waits bool) {
 	all := p.newRoutes()
 	if len(all) == 0 {
 		if p.Source == project.FromRollback && len(p.servicesWithoutWorkingRoute()) > 0 {
-			p.NewRoutes = &newRoutesVerdict{} // It has left the version that failed.
+			p.NewRoutes = &ledger.NewRoutesVerdict{} // It has left the version that failed.
 		}
 		return nil, false
 	}
@@ -40,14 +33,14 @@ func (p *pass) judgeNewRoutes() (cause *project.Cause, waits bool) {
 		deadline = p.Started.Add(p.Options.Timeout)
 	}
 
-	var verdict newRoutesVerdict
+	var verdict ledger.NewRoutesVerdict
 	var warnings []string
 	for _, routes := range all {
 		heard := p.listener.LookAtNewRoutes(p.tx, routes, deadline, p.now)
 		waits = waits || heard.Waits
 		warnings = append(warnings, heard.Warnings...)
 
-		if st := p.step(routes.Service.Name); st != nil && heard.Detail != "" {
+		if st := p.Step(routes.Service.Name); st != nil && heard.Detail != "" {
 			st.State = project.Running
 			st.Detail = heard.Detail
 		}
@@ -75,7 +68,7 @@ func (p *pass) newRoutes() (all []answers.NewRoutes) {
 	}
 
 	// Scripts expect Docker's result of "stack deploy".
-	isJudged := p.Source == project.FromProject && !p.isStackDeploy() || p.Source == project.FromEnv
+	isJudged := p.Source == project.FromProject && !p.IsStackDeploy() || p.Source == project.FromEnv
 	if !isJudged {
 		return nil
 	}
@@ -88,7 +81,7 @@ func (p *pass) newRoutes() (all []answers.NewRoutes) {
 		}
 	}
 
-	for _, name := range keys(p.target.Services) {
+	for _, name := range ledger.SortedKeys(p.target.Services) {
 		svc := p.service(name)
 		if svc == nil || !rollout.ComparesAnswers(svc.Spec.Labels) {
 			continue
@@ -126,13 +119,13 @@ func (p *planner) planRouteRetests(context.Context) error {
 		return nil
 	}
 
-	var tested *record
-	p.view(func(tx store.ReadTx) { tested = lastRouteTest(tx, p.stack, p.returnsTo.Revision) })
+	var tested *ledger.Record
+	p.view(func(tx store.ReadTx) { tested = ledger.LastRouteTest(tx, p.stack, p.returnsTo.Revision) })
 	if tested == nil {
 		return nil
 	}
 
-	p.rec.Retests = p.earlier.withTestedRoutes(tested.NewRoutes.Failing)
+	p.rec.Retests = p.earlier.WithTestedRoutes(tested.NewRoutes.Failing)
 	for _, name := range p.rec.Retests {
 		p.Event(project.Warns, "revision %d had failed, because no route of %s worked. "+
 			"If none works now, this rollback stays in place and exits with 1", tested.Revision, name)
@@ -142,21 +135,10 @@ func (p *planner) planRouteRetests(context.Context) error {
 
 // admitFailingRoutes keeps anybody from taking a finished rollback for the return of a site that works.
 func (p *pass) admitFailingRoutes() {
-	failing := p.fallback().withTestedRoutes(p.servicesWithoutWorkingRoute())
+	failing := p.fallback().WithTestedRoutes(p.servicesWithoutWorkingRoute())
 	if len(failing) > 0 {
 		p.Cause.Message += ". The earlier version is back, but no route of " + strings.Join(failing, ", ") + " worked at its last test"
 	}
-}
-
-// withTestedRoutes returns those of some services that have routes in the revision, and are not exempt from tests.
-func (r revision) withTestedRoutes(services []string) (tested []string) {
-	for _, name := range services {
-		spec := r.Services[name].Spec
-		if spec != nil && route.IsRouted(spec) && rollout.ComparesAnswers(spec.Labels) {
-			tested = append(tested, name)
-		}
-	}
-	return tested
 }
 
 func (p *pass) hadWorkingRoute(service string, failing []string) bool {
@@ -166,18 +148,8 @@ func (p *pass) hadWorkingRoute(service string, failing []string) bool {
 
 // servicesWithoutWorkingRoute returns those that have failed the stack's latest test of new routes.
 func (p *pass) servicesWithoutWorkingRoute() []string {
-	if tested := lastRouteTest(p.tx, p.Stack, p.Revision); tested != nil {
+	if tested := ledger.LastRouteTest(p.tx, p.Stack, p.Revision); tested != nil {
 		return tested.NewRoutes.Failing
-	}
-	return nil
-}
-
-// lastRouteTest returns the newest deploy up to a revision that has a verdict on new routes; nil if there is none.
-func lastRouteTest(tx store.ReadTx, stack string, upTo uint64) *record {
-	for _, rec := range history(tx, stack) {
-		if rec != nil && rec.Revision <= upTo && rec.NewRoutes != nil {
-			return rec
-		}
 	}
 	return nil
 }

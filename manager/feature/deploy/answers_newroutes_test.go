@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -106,7 +107,7 @@ func TestSiteThatHasNeverWorkedFailsEachDeploy(t *testing.T) {
 		p.await(first, project.Failed)
 
 		p.store.View(func(tx store.ReadTx) {
-			if !load(tx, first.ID).isGood() {
+			if !ledger.Load(tx, first.ID).IsGood() {
 				p.Error("the revision is no target for rollbacks")
 			}
 		})

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/api/specfields"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -65,6 +66,6 @@ func sameApartFromTagAndLabels(before, after *swarm.ServiceSpec) bool {
 	isUsersLabel := func(c specfields.Change) bool {
 		return c.Kind == specfields.ContainerLabel && !strings.HasPrefix(c.Name, "skein.")
 	}
-	others := slices.DeleteFunc(changesApartFromImage(before, after), isUsersLabel)
+	others := slices.DeleteFunc(ledger.ChangesApartFromImage(before, after), isUsersLabel)
 	return !others.ReplacesTasks() && reflect.DeepEqual(route.OfSpec(before), route.OfSpec(after))
 }

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store/storetest"
 )
@@ -206,7 +207,7 @@ func TestAnswersWithoutTestRequests(t *testing.T) {
 			d := p.apply(shop(routedWeb("errors", h2c)))
 			time.Sleep(time.Second)
 			p.changeLeader(time.Minute)
-			saysSo := strings.Contains(string(encode(p.await(d, want).Events)), "not compare")
+			saysSo := strings.Contains(string(ledger.Encode(p.await(d, want).Events)), "not compare")
 			if p.probes > 0 || saysSo != (rate == 0) {
 				p.Errorf("at %d: %d test requests; says that it did not compare: %v", rate, p.probes, saysSo)
 			}

@@ -3,7 +3,6 @@ package deploy
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,11 +14,9 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
-	"skein/manager/lineage"
-	"skein/manager/revise"
-	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/stopstate"
@@ -127,7 +124,7 @@ func (r *request) checkObjects() (err error) {
 		seen[[2]string{kind, a.Name}] = true
 	}
 	for _, n := range r.Networks {
-		check(kindNetwork, swarm.Annotations{Name: n.Name, Labels: n.Labels})
+		check(ledger.KindNetwork, swarm.Annotations{Name: n.Name, Labels: n.Labels})
 	}
 	for _, d := range r.Secrets {
 		check(store.KindSecret, d.Annotations)
@@ -136,7 +133,7 @@ func (r *request) checkObjects() (err error) {
 		check(store.KindConfig, d.Annotations)
 	}
 	for _, s := range r.Services {
-		check(kindService, s.Spec.Annotations)
+		check(ledger.KindService, s.Spec.Annotations)
 	}
 	conditions := []string{project.Started, project.Healthy, project.Completed}
 	total := 0
@@ -148,7 +145,7 @@ func (r *request) checkObjects() (err error) {
 			return errkind.Invalid("service %.200q has no ContainerSpec, or null among its secrets or configs", s.Spec.Name)
 		}
 		for name, condition := range s.DependsOn {
-			if !seen[[2]string{kindService, name}] || !slices.Contains(conditions, condition) {
+			if !seen[[2]string{ledger.KindService, name}] || !slices.Contains(conditions, condition) {
 				return errkind.Invalid("service %.200q depends on %.200q with %.200q: want a service of the project, and one of %s",
 					s.Spec.Name, name, condition, strings.Join(conditions, ", "))
 			}
@@ -159,7 +156,7 @@ func (r *request) checkObjects() (err error) {
 
 // apply starts a deploy, and returns it when the services that wait for nothing are written.
 func (s *server) apply(ctx context.Context, req *request) (project.Deploy, error) {
-	var rec *record
+	var rec *ledger.Record
 	var forAuthor []project.PlanNotice
 	var err error
 	undecodable := s.Store.View(func(tx store.ReadTx) {
@@ -174,7 +171,7 @@ func (s *server) apply(ctx context.Context, req *request) (project.Deploy, error
 	if err != nil {
 		return project.Deploy{}, err
 	}
-	if _, err := s.advance(ctx, rec.ID, &store.Document[revision]{}); err != nil {
+	if _, err := s.advance(ctx, rec.ID, &store.Document[ledger.Revision]{}); err != nil {
 		s.Log.Warn("first step of a deploy failed, trying again", "deploy", rec.ID, "err", err)
 	}
 
@@ -185,11 +182,11 @@ func (s *server) apply(ctx context.Context, req *request) (project.Deploy, error
 	return started, err
 }
 
-func withKey(tx store.ReadTx, name, key string) *record {
+func withKey(tx store.ReadTx, name, key string) *ledger.Record {
 	if key == "" {
 		return nil
 	}
-	for _, rec := range history(tx, name) {
+	for _, rec := range ledger.History(tx, name) {
 		if rec.Options.Key == key {
 			return rec
 		}
@@ -198,7 +195,7 @@ func withKey(tx store.ReadTx, name, key string) *record {
 }
 
 // start stores a deploy. It also returns the notices that the record must not have: see noticesForAuthor.
-func (s *server) start(ctx context.Context, req *request) (rec *record, forAuthor []project.PlanNotice, _ error) {
+func (s *server) start(ctx context.Context, req *request) (rec *ledger.Record, forAuthor []project.PlanNotice, _ error) {
 	if req.review.BeforeBuilds {
 		return nil, nil, errkind.Invalid("a review with BeforeBuilds is only for a plan")
 	}
@@ -223,11 +220,11 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 		ctx = store.AddingLoad(ctx)
 	}
 	err = s.update(ctx, func(tx store.WriteTx) error {
-		if digest(capture(tx, req.stack)) != digest(p.before) {
+		if ledger.Digest(ledger.Capture(tx, req.stack)) != ledger.Digest(p.before) {
 			return errChanged(req.stack)
 		}
-		rec = clone(p.rec)
-		rec.keepNotices(p.plan.Notices)
+		rec = ledger.Clone(p.rec)
+		rec.KeepNotices(p.plan.Notices)
 		if s.shown.hasWarnedOfMemory(p.plan.Digest) {
 			rec.RoutineNotices = append(rec.RoutineNotices, memoryMayRunShort)
 		}
@@ -236,13 +233,13 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 			return err
 		}
 		if len(p.risks) > 0 { // The gate has let them pass.
-			rec.log("Allowed: %.2000s", p.confidential(tx).Message(strings.Join(p.namesAtStake(), ", ")))
+			rec.Log("Allowed: %.2000s", p.confidential(tx).Message(strings.Join(p.namesAtStake(), ", ")))
 		}
 		if req.intent == project.IntentVariables && p.plan.Rollout != "" { // A change of variables shows no plan.
-			rec.logRoutine("Rollout: %.2000s", p.plan.Rollout)
+			rec.LogRoutine("Rollout: %.2000s", p.plan.Rollout)
 		}
-		if rec.judgesSite() {
-			for _, id := range p.target.serviceIDs() {
+		if rec.JudgesSite() {
+			for _, id := range p.target.ServiceIDs() {
 				answers.HandOver(tx, id)
 			}
 		}
@@ -252,8 +249,8 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 			return err
 		}
 		tx.Add(p.prepare...)
-		tx.Add(revisions.Put(rec.ID, p.target))
-		rec.save(tx)
+		tx.Add(ledger.Revisions.Put(rec.ID, p.target))
+		rec.Save(tx)
 		appvars.Remember(tx, p.stack, p.confidential(tx))
 		return p.storeSource(tx, rec)
 	})
@@ -265,10 +262,10 @@ func admit(tx store.ReadTx, name string, supersede bool) error {
 	if err := stopstate.Refuse(tx, name); err != nil {
 		return err
 	}
-	if l := stacks.Get(tx, name).Value.Lock; l != nil {
+	if l := ledger.Stacks.Get(tx, name).Value.Lock; l != nil {
 		return errLocked(name, l)
 	}
-	if last := loadLatest(tx, name); last != nil && !last.State.Done() && !supersede {
+	if last := ledger.LoadLatest(tx, name); last != nil && !last.State.Done() && !supersede {
 		err := errkind.Conflict("stack %s is being deployed by %s (deploy %s): queue behind it with --wait-turn 30m, take over with --supersede, or cancel it with \"skein deploy cancel %[1]s\"", name, cmp.Or(last.ClaimedBy, last.Author), last.ID)
 		return reason.DeployRunning.Mark(err)
 	}
@@ -276,110 +273,41 @@ func admit(tx store.ReadTx, name string, supersede bool) error {
 }
 
 // begin makes a record the newest deploy of its stack. The caller saves it. Only a project sets the webhooks.
-func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) error {
+func begin(tx store.WriteTx, rec *ledger.Record, webhooks []string, confined bool) error {
 	if err := admit(tx, rec.Stack, rec.Options.Supersede); err != nil {
 		return err
 	}
-	doc, current, last, now := stacks.Get(tx, rec.Stack), capture(tx, rec.Stack), loadLatest(tx, rec.Stack), time.Now().UTC()
+	doc, current, last, now := ledger.Stacks.Get(tx, rec.Stack), ledger.Capture(tx, rec.Stack), ledger.LoadLatest(tx, rec.Stack), time.Now().UTC()
 	st := &doc.Value
 	if rec.Source == project.FromProject || len(current.Services) == 0 && rec.Source != project.FromRollback {
 		st.Notify = webhooks
 	}
-	st.Revisions = append(trimHistory(tx, rec.Stack), storeUpdates(tx, rec.Stack, "superseded by the next deploy", now)...)
-	rec.Before = new(current.settings())
-	rec.Seen = serviceRevisions(tx, current)
+	st.Revisions = append(ledger.TrimHistory(tx, rec.Stack), ledger.StoreUpdates(tx, rec.Stack, "superseded by the next deploy", now)...)
+	rec.Before = new(current.Settings())
+	rec.Seen = ledger.ServiceRevisions(tx, current)
 	if last == nil {
-		forgetRemoved(tx)
-		st.Revisions = adopt(tx, rec.Stack, current, now)
+		ledger.ForgetRemoved(tx)
+		st.Revisions = ledger.Adopt(tx, rec.Stack, current, now)
 	}
-	rec.Revision = st.latest() + 1
+	rec.Revision = st.Latest() + 1
 	rec.ID, rec.State, rec.Message, rec.Started, rec.Progress = project.ID(rec.Stack, rec.Revision), project.Running, rec.Options.Message, now, now
 	st.Revisions = append(st.Revisions, rec.Revision)
-	fallback, inherited := rec.chooseFallback(tx, current, confined)
+	fallback, inherited := rec.ChooseFallback(tx, current, confined)
 	for _, name := range inherited {
-		rec.include(name).Inherited = true
+		rec.Include(name).Inherited = true
 	}
-	rec.noteFailingServices(tx, fallback)
+	noteFailingServices(rec, tx, fallback)
 	if last != nil && !last.State.Done() {
-		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + cmp.Or(rec.ClaimedBy, rec.Author)})
-		last.save(tx)
+		last.End(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + cmp.Or(rec.ClaimedBy, rec.Author)})
+		last.Save(tx)
 	}
 	answers.EndRotation(tx, rec.Stack)
 	stopstate.Release(tx, rec.Stack) // A start may be waiting for what this deploy repairs.
-	tx.Add(stacks.Expect(rec.Stack, doc.Version))
-	tx.Add(stacks.Put(rec.Stack, *st))
-	tx.Add(fallbacks.Put(rec.Stack, fallback))
-	rec.beginTransit(tx, current)
-	tx.Add(active.Put(rec.ID, struct{}{}))
-	rec.notify(tx, st.Notify)
+	tx.Add(ledger.Stacks.Expect(rec.Stack, doc.Version))
+	tx.Add(ledger.Stacks.Put(rec.Stack, *st))
+	tx.Add(ledger.Fallbacks.Put(rec.Stack, fallback))
+	rec.BeginTransit(tx, current)
+	tx.Add(ledger.Active.Put(rec.ID, struct{}{}))
+	rec.Notify(tx, st.Notify)
 	return nil
-}
-
-// chooseFallback returns what a deploy that begins now returns to if it fails, and the services that it inherits from a failed one.
-func (r *record) chooseFallback(tx store.ReadTx, current revision, confined bool) (fallback revision, inherited []string) {
-	last := loadLatest(tx, r.Stack)
-	if last == nil {
-		return current, nil
-	}
-	// An older fallback may hold what this user may not deploy. agent/api/access has checked that of the user's own deploy, for a project.
-	accessChecked := last.Author == r.Author && r.Source != project.FromDocker
-	if confined && !accessChecked {
-		return current, nil
-	}
-	fallback = lastGood(tx, last, current)
-	return withoutUnproven(tx, fallback), differing(fallback, current)
-}
-
-// lastGood is the stack as it is, unless the last deploy has left it broken or half done and nobody has changed it since.
-func lastGood(tx store.ReadTx, last *record, current revision) revision {
-	if last.isBaseline() || last.State == project.RolledBack || len(current.Services) == 0 {
-		return current
-	}
-	fallback, target := fallbacks.Get(tx, last.Stack).Value, revisions.Get(tx, last.ID).Value
-	works, hasTarget := true, last.Sending.IsZero() || last.State.Done()
-	for _, name := range differing(fallback, current) {
-		if hasTarget && !lineage.SameVersion(target.Services[name].Spec, current.Services[name].Spec) {
-			return current
-		}
-		if svc := realService(tx, name); svc != nil && !svc.Job() {
-			status := servicestatus.Read(tx, svc, time.Time{}, time.Now())
-			// With nothing to return to, tasks that run are good enough.
-			works = works && (status.Done || len(fallback.Services) == 0 && status.Ready == status.Wanted)
-			works = works && !last.Site.Unproven(name)
-		}
-	}
-	if works {
-		return current
-	}
-	if !hasTarget {
-		return fallback.with(fallback.settings().withRotations(tx, current.settings()))
-	}
-	// What was scaled since stays. A secret that was replaced since must not come back: it may have leaked.
-	return fallback.with(current.settings().undo(fallback.settings(), target.settings()))
-}
-
-// withoutUnproven replaces the specs of updates by hand that have not succeeded with the last ones that worked.
-func withoutUnproven(tx store.ReadTx, fallback revision) revision {
-	fallback.Services = maps.Clone(fallback.Services)
-	for name, s := range fallback.Services {
-		svc := tx.Service(s.ID)
-		if svc == nil || !sameSpec(svc.Spec, s.Spec) || lineage.Proven(tx, svc) {
-			continue
-		}
-		if replacedFailingVersion(tx, svc) {
-			continue
-		}
-		good := lineage.AfterFailure(tx, svc)
-		// A rotation that is still under way may yet succeed.
-		if good != nil && (servicestatus.IsPaused(svc) || !lineage.SameVersion(good.Spec, svc.Spec)) {
-			settings := revise.SettingsOf(good.Spec).WithRotations(tx, lineage.WorkingSettings(tx, svc))
-			fallback.Services[name] = service{ID: s.ID, Spec: settings.ApplyTo(good.Spec), Auth: good.RegistryAuth}
-		}
-	}
-	return fallback
-}
-
-// differing names the services that two revisions do not have alike.
-func differing(a, b revision) []string {
-	return slices.DeleteFunc(keys(a.Services, b.Services), func(name string) bool { return sameSpec(a.Services[name].Spec, b.Services[name].Spec) })
 }

@@ -104,5 +104,3 @@ func (g group) addBinders(tx store.ReadTx, paths []string, homes map[string]stri
 		}
 	}
 }
-
-func isPath(name string) bool { return strings.HasPrefix(name, "/") }

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/redact"
 	"skein/manager/api/route"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -22,7 +23,7 @@ import (
 
 // goodRevision is a revision that has succeeded, with the files that it was made from.
 type goodRevision struct {
-	entry
+	ledger.Entry
 	source project.Source
 }
 
@@ -63,9 +64,9 @@ func findRelease(tx store.ReadTx, user *api.User, stack string, upTo uint64) (go
 }
 
 func lastSucceeded(tx store.ReadTx, stack string, upTo uint64) (goodRevision, error) {
-	entries := unstoredUpdates(tx, stack)
-	for _, rec := range history(tx, stack) {
-		entries = append(entries, entry{record: rec})
+	entries := ledger.UnstoredUpdates(tx, stack)
+	for _, rec := range ledger.History(tx, stack) {
+		entries = append(entries, ledger.Entry{Record: rec})
 	}
 	if len(entries) == 0 {
 		return goodRevision{}, errkind.NotFound(`stack %.200q has no deploys: "skein stack ls" lists the stacks`, stack)
@@ -75,8 +76,8 @@ func lastSucceeded(tx store.ReadTx, stack string, upTo uint64) (goodRevision, er
 		switch {
 		case e.Revision > upTo:
 		case e.State == project.Succeeded:
-			if e.content.Services == nil {
-				e.content = revisions.Get(tx, e.ID).Value
+			if e.Content.Services == nil {
+				e.Content = ledger.Revisions.Get(tx, e.ID).Value
 			}
 			return goodRevision{e, appvars.SourceAt(tx, stack, e.Revision)}, nil
 		case e.Source == project.FromRollback: // The revision before it is the one that somebody wants to be rid of.
@@ -111,11 +112,11 @@ func (r goodRevision) checkBuilds() error {
 		return errkind.Precondition(`%s has no record of built images: run "skein deploy %s" once, so that it builds them`, r.ID, r.Stack)
 	}
 
-	for _, key := range keys(r.source.Builds) {
-		spec := r.content.Services[r.Stack+"_"+key].Spec
+	for _, key := range ledger.SortedKeys(r.source.Builds) {
+		spec := r.Content.Services[r.Stack+"_"+key].Spec
 
 		// No rollback writes a job, so it may still have the image of the release that was undone.
-		if spec == nil || runsWhenWritten(spec) {
+		if spec == nil || ledger.RunsWhenWritten(spec) {
 			continue
 		}
 		if digestOfImage(spec) != r.source.Builds[key].Image.Digest {
@@ -135,13 +136,13 @@ func (r goodRevision) offer() project.Release {
 		isBuilt[build.Image.Digest] = true
 		for _, arg := range build.Inputs.Args {
 			for _, name := range arg.FromShell {
-				out.ShellVariables = withName(out.ShellVariables, name)
+				out.ShellVariables = ledger.WithName(out.ShellVariables, name)
 			}
 		}
 	}
 
-	for _, name := range keys(r.content.Services) {
-		spec := r.content.Services[name].Spec
+	for _, name := range ledger.SortedKeys(r.Content.Services) {
+		spec := r.Content.Services[name].Spec
 		key := strings.TrimPrefix(name, r.Stack+"_")
 		_, hasBuild := out.Images[key]
 		if !hasBuild && slices.Contains(r.source.Built, name) {
@@ -205,7 +206,7 @@ func digestOfImage(spec *swarm.ServiceSpec) string {
 
 // keepBuilds returns the builds of a new source, with the earlier record of each image that this deploy has not built. So --no-build
 // and the web UI leave a stack promotable.
-func keepBuilds(tx store.ReadTx, stack string, source project.Source, target revision) map[string]project.Build {
+func keepBuilds(tx store.ReadTx, stack string, source project.Source, target ledger.Revision) map[string]project.Build {
 	builds := map[string]project.Build{}
 	wanted := map[string]string{} // digests by the key of the service
 	for _, name := range source.Built {
@@ -217,7 +218,7 @@ func keepBuilds(tx store.ReadTx, stack string, source project.Source, target rev
 		}
 	}
 
-	for _, number := range slices.Backward(stacks.Get(tx, stack).Value.Revisions) {
+	for _, number := range slices.Backward(ledger.Stacks.Get(tx, stack).Value.Revisions) {
 		if len(wanted) == 0 {
 			break
 		}
@@ -232,7 +233,7 @@ func keepBuilds(tx store.ReadTx, stack string, source project.Source, target rev
 }
 
 // buildsOfSources reads sources without their files.
-const buildsOfSources = store.Collection[struct{ Builds map[string]project.Build }](sources)
+const buildsOfSources = store.Collection[struct{ Builds map[string]project.Build }](ledger.Sources)
 
 // withoutInputs returns builds as clients see them.
 func withoutInputs(builds map[string]project.Build) map[string]project.Build {

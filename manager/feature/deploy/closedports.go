@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
 
 // warnOfClosedPorts tells the user of a new task that was put into rotation although it had not opened a port in time.
-func (p *pass) warnOfClosedPorts(st *step, svc *store.Service) {
-	if !st.stake().isResponsible() {
+func (p *pass) warnOfClosedPorts(st *ledger.Step, svc *store.Service) {
+	if !st.Stake().IsResponsible() {
 		return
 	}
 	p.tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {

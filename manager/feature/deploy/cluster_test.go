@@ -28,6 +28,7 @@ import (
 	"skein/manager/dispatcher"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/secrets"
 	"skein/manager/headroom"
 	"skein/manager/loop"
@@ -76,7 +77,7 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 			id := fmt.Sprint("n", i)
 			storetest.Commit(t, c.store, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
 				Id: id, Hostname: id, Role: api.RoleWorker, Availability: "active", RpcAddr: id, FeatureLevel: api.FeatureLevel,
-				DescriptionJson: encode(swarm.NodeDescription{Resources: swarm.Resources{MemoryBytes: 4 << 30}}),
+				DescriptionJson: ledger.Encode(swarm.NodeDescription{Resources: swarm.Resources{MemoryBytes: 4 << 30}}),
 			}}}, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: id, State: "ready"}}})
 		}
 		storetest.Commit(t, c.store, store.Collection[struct{}]("backup-targets").Put("t", struct{}{})) // The gate refuses one that is missing.
@@ -260,14 +261,14 @@ func (c *cluster) must(_ any, err error) {
 func (c *cluster) call(route, ref string, body any) (any, error) {
 	ref, raw, _ := strings.Cut(ref, "?")
 	query, _ := url.ParseQuery(raw)
-	return c.routes[route](c.Context(), feature.Request{Ref: ref, Query: query, Body: encode(body), Author: api.Author{User: "ann"}})
+	return c.routes[route](c.Context(), feature.Request{Ref: ref, Query: query, Body: ledger.Encode(body), Author: api.Author{User: "ann"}})
 }
 
 func ask[T any](c *cluster, route, ref string, body any) (out T) {
 	c.Helper()
 	answer, err := c.call(route, ref, body)
 	c.must(nil, err)
-	c.must(nil, json.Unmarshal(encode(answer), &out))
+	c.must(nil, json.Unmarshal(ledger.Encode(answer), &out))
 	return out
 }
 
@@ -296,8 +297,8 @@ func (c *cluster) await(d project.Deploy, want project.State, texts ...string) p
 	for began := time.Now(); !d.State.Done() && time.Since(began) < time.Hour; {
 		d = ask[project.Deploy](c, "GET /skein/deploys/{id}", fmt.Sprint(d.ID, "?after=", d.Version), nil)
 	}
-	if d.State != want || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(string(encode(d)), s) }) {
-		c.Fatalf("want %s with %q: %s", want, texts, encode(d))
+	if d.State != want || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(string(ledger.Encode(d)), s) }) {
+		c.Fatalf("want %s with %q: %s", want, texts, ledger.Encode(d))
 	}
 	return d
 }
@@ -317,9 +318,9 @@ func (c *cluster) send(s project.Service) {
 	c.Helper()
 	synctest.Wait()
 	if have := c.service(strings.TrimPrefix(s.Spec.Name, "shop_")); have != nil {
-		c.must(c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: have.Id, Version: have.Meta.Version, SpecJson: encode(s.Spec)}))
+		c.must(c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: have.Id, Version: have.Meta.Version, SpecJson: ledger.Encode(s.Spec)}))
 	} else {
-		c.must(c.control.CreateService(c.Context(), &api.CreateRequest{SpecJson: encode(s.Spec)}))
+		c.must(c.control.CreateService(c.Context(), &api.CreateRequest{SpecJson: ledger.Encode(s.Spec)}))
 	}
 }
 
@@ -327,7 +328,7 @@ func (c *cluster) send(s project.Service) {
 func (c *cluster) is(p project.Project) {
 	c.Helper()
 	if plan := c.plan(p); len(plan.Changes) > 0 {
-		c.Fatalf("the plan is not empty: %s", encode(plan))
+		c.Fatalf("the plan is not empty: %s", ledger.Encode(plan))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/redact"
 	"skein/manager/api/variables"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
@@ -90,14 +91,14 @@ func valuesToHide(r feature.Request, values *redact.Values) *redact.Values {
 }
 
 // hideInOtherObjects hides credentials in all changes but the updates of services, unless hidden is nil.
-func hideInOtherObjects(changes []project.Change, from, to revision, hidden *redact.Values) {
-	before, after := sync.OnceValue(from.objects), sync.OnceValue(to.objects)
+func hideInOtherObjects(changes []project.Change, from, to ledger.Revision, hidden *redact.Values) {
+	before, after := sync.OnceValue(from.Objects), sync.OnceValue(to.Objects)
 	for _, c := range changes {
-		updatesService := c.Kind == kindService && c.Action == project.Update
+		updatesService := c.Kind == ledger.KindService && c.Action == project.Update
 		if hidden == nil || len(c.Fields) == 0 || updatesService {
 			continue
 		}
-		hide := hidden.InDiff(jsondiff.Flatten(encode(before()[c.Kind][c.Name]), encode(after()[c.Kind][c.Name]), jsondiff.Readable))
+		hide := hidden.InDiff(jsondiff.Flatten(ledger.Encode(before()[c.Kind][c.Name]), ledger.Encode(after()[c.Kind][c.Name]), jsondiff.Readable))
 		for i, f := range c.Fields {
 			c.Fields[i].Old, c.Fields[i].New = hide(f.Path, f.Old, f.New)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
@@ -23,7 +24,7 @@ func TestAPasswordThatTheShellRotatesIsHidden(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		hidden := func(answer any) {
 			c.Helper()
-			if text := string(encode(answer)); strings.Contains(text, "hunter") || !strings.Contains(text, "(hidden") {
+			if text := string(ledger.Encode(answer)); strings.Contains(text, "hunter") || !strings.Contains(text, "(hidden") {
 				c.Errorf("got %s", text)
 			}
 		}

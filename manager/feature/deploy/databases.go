@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -31,8 +32,8 @@ func (p *planner) checkDatabaseServers(context.Context) (refusal error) {
 
 // goesOnWithoutLockedOut reports whether the locked-out tasks of a service leave the rest of the deploy alone. They fail it only if the
 // deploy has brought them about, since a rollback then cures them.
-func (p *pass) goesOnWithoutLockedOut(st *step, svc *store.Service, status servicestatus.Status) bool {
-	if p.Source == project.FromRollback || p.State == project.RollingBack || !st.stake().isResponsible() {
+func (p *pass) goesOnWithoutLockedOut(st *ledger.Step, svc *store.Service, status servicestatus.Status) bool {
+	if p.Source == project.FromRollback || p.State == project.RollingBack || !st.Stake().IsResponsible() {
 		return true
 	}
 
@@ -40,7 +41,7 @@ func (p *pass) goesOnWithoutLockedOut(st *step, svc *store.Service, status servi
 	if was == nil || svc.Job() {
 		return false
 	}
-	replicasBefore, isReplicated := replicasOfSpec(was)
+	replicasBefore, isReplicated := ledger.ReplicasOfSpec(was)
 	addsReplicas := isReplicated && status.Wanted > replicasBefore
 	return !addsReplicas && maps.Equal(mountSources(was), mountSources(svc.Spec))
 }

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -160,7 +161,7 @@ func TestRemovalTakesDependantsFirst(t *testing.T) {
 }
 
 func aliased(aliases ...string) option {
-	return with(`"TaskTemplate":{"Networks":[{"Target":"shop_net","Aliases":%s}]}`, encode(aliases))
+	return with(`"TaskTemplate":{"Networks":[{"Target":"shop_net","Aliases":%s}]}`, ledger.Encode(aliases))
 }
 
 func networkedShop(services ...project.Service) project.Project {
@@ -212,7 +213,7 @@ func TestWaitingServiceKeepsItsFirstAddress(t *testing.T) {
 						c.Errorf("the service was %v, and is %v", waiting, svc)
 					}
 					c.store.View(func(tx store.ReadTx) {
-						if svc.Previous != nil || lineage.LastGood(tx, svc) != nil || len(unstoredUpdates(tx, "shop")) > 0 {
+						if svc.Previous != nil || lineage.LastGood(tx, svc) != nil || len(ledger.UnstoredUpdates(tx, "shop")) > 0 {
 							c.Error("the placeholder counts as a version")
 						}
 					})

@@ -12,6 +12,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 )
@@ -36,7 +37,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable
 	f := feature.Feature{
 		Name: "deploys",
 		Lead: func(ctx context.Context) error {
-			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return active.Names(tx, "") }, s.drive)
+			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return ledger.Active.Names(tx, "") }, s.drive)
 		},
 		Routes: feature.Routes(
 			endpoint.Bind(endpoint.GetStack, s.getStack),
@@ -87,10 +88,15 @@ func (s *server) checkStack(_ context.Context, r feature.Request, c project.Chec
 	}
 
 	err := s.Store.View(func(tx store.ReadTx) {
-		change := &Change{Intent: project.IntentDeploy, Stack: r.Ref, User: userOf(tx, r.Author), Cluster: tx, Before: capture(tx, r.Ref)}
+		change := &Change{Intent: project.IntentDeploy, Stack: r.Ref, User: userOf(tx, r.Author), Cluster: tx, Before: ledger.Capture(tx, r.Ref)}
 		_, change.IsPreview = previewstate.Get(tx, r.Ref)
 		change.Client.NewEnvFiles = c.NewEnvFiles
 		refused.Risks = Find(change, BeforePlan)
 	})
 	return refused, err
+}
+
+// update commits what f adds, again if it has lost a race. Errors of f are final.
+func (s *server) update(ctx context.Context, f func(store.WriteTx) error) error {
+	return s.Store.UpdateRetrying(ctx, f)
 }

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/webhook"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -46,7 +47,7 @@ func TestBadVersionRollsTheStackBack(t *testing.T) {
 						c.Errorf("the status has lost the cause: %v", st)
 					}
 					c.store.View(func(tx store.ReadTx) {
-						if !strings.Contains(string(encode(decision.List(tx))), d.ID) {
+						if !strings.Contains(string(ledger.Encode(decision.List(tx))), d.ID) {
 							c.Error("the rollback is no decision")
 						}
 					})
@@ -167,7 +168,7 @@ func TestProtectedContent(t *testing.T) {
 		c.send(other)
 		stored := ask[project.Stored](c, project.RouteStored, "shop", nil)
 		if len(stored.Outside) != 1 {
-			c.Fatalf("%s", encode(stored))
+			c.Fatalf("%s", ledger.Encode(stored))
 		}
 		p.Protected = store.DependencyIDs(&stored.Outside[0])[0]
 		c.is(p)
@@ -195,8 +196,8 @@ func TestLeaderChanges(t *testing.T) {
 				}
 				c.store.View(func(tx store.ReadTx) {
 					sent := store.Collection[webhook.Message]("webhooks").List(tx, "")
-					if len(sent) != 4 || !strings.Contains(string(sent[3].Value.Body), "shop.2 by user ann: "+string(want)) || strings.Contains(string(encode(sent)), "line 30") {
-						c.Errorf("want one start and one verdict of each deploy, without logs: %s", encode(sent))
+					if len(sent) != 4 || !strings.Contains(string(sent[3].Value.Body), "shop.2 by user ann: "+string(want)) || strings.Contains(string(ledger.Encode(sent)), "line 30") {
+						c.Errorf("want one start and one verdict of each deploy, without logs: %s", ledger.Encode(sent))
 					}
 				})
 			})
@@ -293,18 +294,18 @@ func TestHistory(t *testing.T) {
 		rollBack(1)
 		c.is(shop(app("web", "v1")))
 
-		for range keptRevisions + 2 {
+		for range ledger.KeptRevisions + 2 {
 			c.deploy(shop(app("web", "missing")), project.RolledBack)
 		}
-		if list := ask[[]project.Deploy](c, "GET /skein/deploys", "?stack=shop", nil); len(list) != keptRevisions+1 || list[keptRevisions].ID != "shop.6" {
-			c.Errorf("want the newest and the last good one: %s", encode(list))
+		if list := ask[[]project.Deploy](c, "GET /skein/deploys", "?stack=shop", nil); len(list) != ledger.KeptRevisions+1 || list[ledger.KeptRevisions].ID != "shop.6" {
+			c.Errorf("want the newest and the last good one: %s", ledger.Encode(list))
 		}
 		c.refuses("rollback", project.Rollback{To: 2}, "no revision 2")
-		for i := range 2 * keptRemoved {
+		for i := range 2 * ledger.KeptRemoved {
 			c.await(ask[project.Deploy](c, post+"apply", fmt.Sprint("branch", i), shop()), project.Succeeded)
 		}
 		c.store.View(func(tx store.ReadTx) {
-			if n, left := len(revisions.Names(tx, "")), placement.Planned.Names(tx, ""); n != keptRevisions+keptRemoved+2 || left != nil {
+			if n, left := len(ledger.Revisions.Names(tx, "")), placement.Planned.Names(tx, ""); n != ledger.KeptRevisions+ledger.KeptRemoved+2 || left != nil {
 				c.Errorf("%d revisions are kept, and the planned nodes of %v", n, left)
 			}
 		})
@@ -360,7 +361,7 @@ func TestVerdictOfOneService(t *testing.T) {
 				v = ask[project.Verdict](c, "GET /skein/updates/{id}", "shop_web?wait=1&since="+since.Format(time.RFC3339Nano), nil)
 			}
 			if v.State != tc.want || tc.image == "crash" && (*v.Cause.ExitCode != 3 || len(v.Cause.Logs) != 20) {
-				c.Errorf("%v: %s", tc, encode(v))
+				c.Errorf("%v: %s", tc, ledger.Encode(v))
 			}
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/stackvolume"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // The labels of a volume mount, by who has sent it.
@@ -74,7 +75,7 @@ func TestADeployersScaleLeavesTasksUpToDate(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(shop(app("web", "a", mountWithLabels(sentByAdmin))), project.Succeeded)
 
-		web := project.Service{Spec: *clone(c.service("web").Spec)}
+		web := project.Service{Spec: *ledger.Clone(c.service("web").Spec)}
 		mountWithLabels(sentByDeployer)(&web)
 		c.send(web)
 		c.play("scale 3")

@@ -8,6 +8,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -28,13 +29,13 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 		return nil, err
 	}
 	return nil, s.update(ctx, func(tx store.WriteTx) error {
-		rec := loadLatest(tx, r.Ref)
+		rec := ledger.LoadLatest(tx, r.Ref)
 		if rec == nil || rec.Options.Key != n.Key || rec.State != project.Running {
 			if !n.Pending {
 				return nil
 			}
-			rec = &record{Deploy: project.Deploy{Stack: r.Ref, Source: project.FromDocker, Author: r.Author.String()}, Options: options}
-			rec.Policies = foundPolicies(tx, r.Ref)
+			rec = &ledger.Record{Deploy: project.Deploy{Stack: r.Ref, Source: project.FromDocker, Author: r.Author.String()}, Options: options}
+			rec.Policies = ledger.FoundPolicies(tx, r.Ref)
 			if err := begin(tx, rec, nil, n.Confined); err != nil {
 				return err
 			}
@@ -48,25 +49,25 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 			n.Service = svc.Name
 		}
 		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= maxName && len(rec.Steps) < project.MaxObjects {
-			st := rec.include(n.Service)
+			st := rec.Include(n.Service)
 			if st.Footing == nil {
-				st.Footing = footingOf(tx, realService(tx, n.Service))
+				st.Footing = footingOf(tx, ledger.RealService(tx, n.Service))
 			}
 			st.Mentions = n.Mentions
 			st.Written = now
 			st.FailureAction = n.FailureAction
 			if n.Removes {
 				st.Action = project.Remove
-				rec.logStep(st, "")
+				rec.LogStep(st, "")
 			}
-			if svc := realService(tx, n.Service); svc != nil {
+			if svc := ledger.RealService(tx, n.Service); svc != nil {
 				st.Revision = svc.Revision
 			}
 		}
 		if n.Refused {
-			rec.end(tx, project.Failed, &project.Cause{Message: "a request of docker stack deploy was refused, so it sent only a part of the stack: see its output"})
+			rec.End(tx, project.Failed, &project.Cause{Message: "a request of docker stack deploy was refused, so it sent only a part of the stack: see its output"})
 		}
-		rec.save(tx)
+		rec.Save(tx)
 		return nil
 	})
 }
@@ -74,7 +75,7 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 // closeSending takes what docker stack deploy has written for the target of the deploy.
 func (p *pass) closeSending() {
 	// The command changes no content. A version that is new since it began is somebody's rotation, and not its to take back.
-	target := capture(p.tx, p.Stack).with(stackSettings{Data: p.Before.Data})
+	target := ledger.Capture(p.tx, p.Stack).With(ledger.StackSettings{Data: p.Before.Data})
 	for _, st := range p.Steps {
 		logged := st.Action != ""
 		switch svc := p.service(st.Name); {
@@ -83,22 +84,22 @@ func (p *pass) closeSending() {
 			st.Action = project.Create
 		case svc.Revision > st.Revision:
 			st.Action = project.Update
-			target.add(p.tx, atRevision(p.tx, svc, st.Revision+1)) // it may have rolled back by itself already
+			target.Add(p.tx, atRevision(p.tx, svc, st.Revision+1)) // it may have rolled back by itself already
 		}
 		if st.Action != "" && !logged {
-			p.logStep(st, target.Services[st.Name].ID)
+			p.LogStep(st, target.Services[st.Name].ID)
 		}
 	}
 	p.reviseAllSent(target)
 	p.Policies = nil
 	p.warnOfLostVariables(target)
-	p.tx.Add(revisions.Put(p.ID, target))
+	p.tx.Add(ledger.Revisions.Put(p.ID, target))
 	p.Sending, p.Progress = time.Time{}, p.now
 	p.wakeAt(p.now)
 }
 
-func atRevision(tx store.ReadTx, svc *store.Service, number uint64) service {
-	found := service{ID: svc.Id, Spec: svc.Spec}
+func atRevision(tx store.ReadTx, svc *store.Service, number uint64) ledger.Service {
+	found := ledger.Service{ID: svc.Id, Spec: svc.Spec}
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
 		found.Spec, found.Auth = nil, r.RegistryAuth
 		_ = json.Unmarshal(r.SpecJson, &found.Spec) // the store has decoded it before

@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -78,7 +79,7 @@ func (s *server) planNodeChange(ctx context.Context, ref string, change nodeChan
 		return project.Plan{}, err
 	}
 	plan := project.Plan{Changes: []project.Change{}, Volumes: staying}
-	if err := cluster.Settle(ctx, keys(before)); errors.Is(err, forecast.ErrTooLong) {
+	if err := cluster.Settle(ctx, ledger.SortedKeys(before)); errors.Is(err, forecast.ErrTooLong) {
 		plan.Warnings = append(plan.Warnings, err.Error())
 	} else if err != nil {
 		return project.Plan{}, err
@@ -86,16 +87,16 @@ func (s *server) planNodeChange(ctx context.Context, ref string, change nodeChan
 	err = cluster.View(func(tx store.ReadTx) {
 		plan.Held = heldOnNode(sets, orchestrator.MemberSets(tx, time.Now()), nodeID)
 		plan.Warnings = append(plan.Warnings, plan.Held...)
-		for _, name := range keys(ids) {
+		for _, name := range ledger.SortedKeys(ids) {
 			if !change.drains && staysOn(tx, ids[name], nodeID) {
 				continue // Whatever else happens to its tasks is not due to the labels.
 			}
 			if tasks, _ := forecast.Compare(tx, before[ids[name]], forecast.TasksOf(tx, ids[name])); tasks != nil {
-				plan.Changes = append(plan.Changes, project.Change{Kind: kindService, Name: name, Action: project.Update, Tasks: tasks})
+				plan.Changes = append(plan.Changes, project.Change{Kind: ledger.KindService, Name: name, Action: project.Update, Tasks: tasks})
 			}
 		}
 	})
-	for _, name := range keys(cluster.Preempted) {
+	for _, name := range ledger.SortedKeys(cluster.Preempted) {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%d tasks of service %s have a lower priority and end to make room", cluster.Preempted[name], name))
 	}
 	return plan, err
@@ -103,5 +104,5 @@ func (s *server) planNodeChange(ctx context.Context, ref string, change nodeChan
 
 // staysOn reports whether a service keeps a running task on a node.
 func staysOn(tx store.ReadTx, serviceID, nodeID string) bool {
-	return slices.ContainsFunc(tx.TasksByService(serviceID), func(t *store.Task) bool { return t.NodeID == nodeID && keepsRunning(t) })
+	return slices.ContainsFunc(tx.TasksByService(serviceID), func(t *store.Task) bool { return t.NodeID == nodeID && ledger.KeepsRunning(t) })
 }

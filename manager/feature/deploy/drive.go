@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/control/check"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -23,13 +24,13 @@ const maxSendings = 3
 
 // drive takes a deploy to its verdict.
 func (s *server) drive(ctx context.Context, id string) error {
-	var target store.Document[revision]
+	var target store.Document[ledger.Revision]
 	_, release := s.listeners.hold(id) // what it has heard must last from pass to pass
 	defer release()
 	return s.follow(ctx, func() (time.Time, bool, error) {
 		wake, err := s.advance(ctx, id, &target)
 		var over bool
-		undecodable := s.Store.View(func(tx store.ReadTx) { over = active.Get(tx, id).Version == 0 })
+		undecodable := s.Store.View(func(tx store.ReadTx) { over = ledger.Active.Get(tx, id).Version == 0 })
 		return wake, over, cmp.Or(undecodable, err)
 	})
 }
@@ -64,7 +65,7 @@ func (s *server) follow(ctx context.Context, look func() (wake time.Time, over b
 }
 
 // advance makes and commits one pass over a deploy, and returns when the next one is due.
-func (s *server) advance(ctx context.Context, id string, target *store.Document[revision]) (wake time.Time, err error) {
+func (s *server) advance(ctx context.Context, id string, target *store.Document[ledger.Revision]) (wake time.Time, err error) {
 	heard, release := s.listeners.hold(id)
 	defer release()
 	select {
@@ -78,7 +79,7 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 	var refusals []error
 	var logs project.Cause
 	var news startNews
-	for range maxAttempts {
+	for range ledger.MaxAttempts {
 		var p *pass
 		var source logSource
 		heard.Read(s.Store, stack)
@@ -115,15 +116,15 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 			c.EarlierError = logs.EarlierError
 		}
 		s.noteLongHolds(p)
-		p.save(p.tx)
+		p.Save(p.tx)
 		var results []error
-		if _, results, err = s.Store.Batch(ctx, []*api.Txn{{Changes: p.tx.changes}}); err != nil {
+		if _, results, err = s.Store.Batch(ctx, []*api.Txn{{Changes: p.tx.Changes}}); err != nil {
 			return p.wake, err
 		}
 		if err = results[0]; err == nil {
 			return p.wake, nil
 		}
-		if !s.outdated(p.tx.changes) {
+		if !s.outdated(p.tx.Changes) {
 			refusals = append(refusals, err) // a port was taken or a secret removed since the plan, say
 		}
 	}
@@ -132,21 +133,21 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 
 // claimHosts repeats for the services about to be written the one check that the store does not make: another stack may have taken the
 // host of a route since the plan.
-func claimHosts(tx *collector) error {
+func claimHosts(tx *ledger.Collector) error {
 	var claim []*api.Change // the same for all
-	for _, c := range tx.changes {
-		rec, own := c.GetPutService(), &collector{ReadTx: tx}
+	for _, c := range tx.Changes {
+		rec, own := c.GetPutService(), &ledger.Collector{ReadTx: tx}
 		if !bytes.Contains(rec.GetSpecJson(), []byte(route.Label)) {
 			continue
 		}
 		if _, err := check.Routes(own, rec, tx.Service(rec.Id), nil); err != nil {
 			return err
 		}
-		if own.changes != nil {
-			claim = own.changes
+		if own.Changes != nil {
+			claim = own.Changes
 		}
 	}
-	tx.changes = append(tx.changes, claim...)
+	tx.Changes = append(tx.Changes, claim...)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/setting"
 	"skein/manager/api/specfields"
 	"skein/manager/control/check"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/revise"
 )
 
@@ -32,7 +33,7 @@ func (e edit) repeatOn(earlier *swarm.ServiceSpec) *swarm.ServiceSpec {
 	}
 	rotation.Normalize(spec)
 
-	if earlier.Mode.ReplicatedJob != nil && fields(before.Mode, after.Mode) != nil {
+	if earlier.Mode.ReplicatedJob != nil && ledger.ChangedFields(before.Mode, after.Mode) != nil {
 		spec.Mode = after.Mode // A cron job has its number of tasks there.
 	}
 	return spec

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/store"
 )
@@ -76,8 +77,8 @@ func TestRepeatingAnEdit(t *testing.T) {
 			spec := func(members string) *swarm.ServiceSpec { return lineage.DecodeSpec([]byte("{" + members + "}")) }
 
 			got := edit{before: spec(c.deployed), after: spec(c.edited)}.repeatOn(spec(c.earlier))
-			if differences := fields(spec(c.want), got); differences != nil {
-				t.Errorf("the result differs: %s", encode(differences))
+			if differences := ledger.ChangedFields(spec(c.want), got); differences != nil {
+				t.Errorf("the result differs: %s", ledger.Encode(differences))
 			}
 		})
 	}
@@ -86,7 +87,7 @@ func TestRepeatingAnEdit(t *testing.T) {
 // editService changes a service as "service update" does.
 func (c *cluster) editService(name string, options ...option) {
 	synctest.Wait()
-	next := project.Service{Spec: *clone(c.service(name).Spec)}
+	next := project.Service{Spec: *ledger.Clone(c.service(name).Spec)}
 	for _, change := range options {
 		change(&next)
 	}
@@ -155,7 +156,7 @@ func TestRollbackUndoesNobodyElsesEdit(t *testing.T) {
 					spec := cl.service("web").Spec
 					hasEdit := spec.Labels["note"] == "mine" && len(ports(spec)) == 1
 					if hasEdit != (c.says == kept) || c.image == "v1" && spec.Labels["release"] != "" {
-						t.Errorf("the service has the spec %s", encode(spec))
+						t.Errorf("the service has the spec %s", ledger.Encode(spec))
 					}
 				})
 			})
@@ -200,9 +201,9 @@ func TestFateIsReadFromTheHistory(t *testing.T) {
 
 				svc := cl.service("web")
 				cl.store.View(func(tx store.ReadTx) {
-					p := &pass{tx: &collector{ReadTx: tx}}
+					p := &pass{tx: &ledger.Collector{ReadTx: tx}}
 					left := lineage.DecodeSpec(lineage.RevisionOf(tx, svc, revision).SpecJson)
-					if got := p.fateOf(&step{Inherited: true}, svc, left, p.status["web"]); got != c.want {
+					if got := p.fateOf(&ledger.Step{Inherited: true}, svc, left, p.status["web"]); got != c.want {
 						t.Errorf("got fate %d, want %d", got, c.want)
 					}
 				})

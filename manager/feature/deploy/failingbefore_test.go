@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -26,7 +27,7 @@ func (c *cluster) deployWithDatabase(p project.Project) {
 
 func (c *cluster) breakWorker() {
 	db := c.service("db")
-	c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error { remove(tx, db); return nil }))
+	c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error { ledger.RemoveService(tx, db); return nil }))
 	time.Sleep(time.Minute)
 }
 

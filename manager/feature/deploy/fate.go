@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -24,7 +25,7 @@ const (
 
 // specAsLeft returns the spec that the deploy has given a service, or else the one that it found. It is nil if the deploy has left no
 // service of that name.
-func (p *pass) specAsLeft(st *step, svc *store.Service) *swarm.ServiceSpec {
+func (p *pass) specAsLeft(st *ledger.Step, svc *store.Service) *swarm.ServiceSpec {
 	isYetToWrite := st.Action != "" && st.Written.IsZero()
 	if !isYetToWrite {
 		return p.target.Services[st.Name].Spec
@@ -40,14 +41,14 @@ func (p *pass) specAsLeft(st *step, svc *store.Service) *swarm.ServiceSpec {
 }
 
 // fateOf compares a service with its specAsLeft.
-func (p *pass) fateOf(st *step, svc *store.Service, left *swarm.ServiceSpec, status servicestatus.Status) fate {
+func (p *pass) fateOf(st *ledger.Step, svc *store.Service, left *swarm.ServiceSpec, status servicestatus.Status) fate {
 	if left == nil {
 		return changedByOthers
 	}
-	sameTemplate := hasTemplateOf(svc.Spec, left)
+	sameTemplate := ledger.HasTemplateOf(svc.Spec, left)
 
 	// A deploy that has only found its version is not concerned by a rollback that has returned to it.
-	hasLeftVersion := st.stake() == stakeOwn || !sameTemplate || !runsTasksOf(svc.Spec, left)
+	hasLeftVersion := st.Stake() == ledger.StakeOwn || !sameTemplate || !ledger.RunsTasksOf(svc.Spec, left)
 	if status.Returned != nil && hasLeftVersion {
 		return rolledBackByItself
 	}
@@ -65,20 +66,20 @@ func (p *pass) fateOf(st *step, svc *store.Service, left *swarm.ServiceSpec, sta
 // editsSince returns what people have changed in a service since it had the spec left, the oldest first. ok is false if anything but the
 // service's own rollback has changed its task template.
 func editsSince(tx store.ReadTx, svc *store.Service, left *swarm.ServiceSpec) (edits []edit, ok bool) {
-	if hasTemplateOf(svc.Spec, left) {
+	if ledger.HasTemplateOf(svc.Spec, left) {
 		return []edit{{before: left, after: svc.Spec}}, true
 	}
 
 	var oldest *api.Revision // of those in a row that have the current template
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
 		spec := lineage.DecodeSpec(r.SpecJson)
-		if hasTemplateOf(spec, svc.Spec) {
+		if ledger.HasTemplateOf(spec, svc.Spec) {
 			oldest = r
 			return true
 		}
 
 		isOwnRollback := oldest.GetAuthor() == lineage.AuthorSkein && revisionnote.CauseOf(oldest).Kind == revisionnote.Rollback
-		ok = isOwnRollback && hasTemplateOf(spec, left)
+		ok = isOwnRollback && ledger.HasTemplateOf(spec, left)
 		if ok {
 			edits = []edit{{before: left, after: spec}, {before: lineage.DecodeSpec(oldest.SpecJson), after: svc.Spec}}
 		}

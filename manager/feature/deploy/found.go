@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -11,55 +12,55 @@ import (
 // This file works out what a deploy found, which is what its plan was made against. Only the settings of that moment are stored.
 
 // stackFoundBy returns the stack as it was when a deploy began. target is that deploy's content.
-func stackFoundBy(tx store.ReadTx, name string, n uint64, target revision) (revision, error) {
+func stackFoundBy(tx store.ReadTx, name string, n uint64, target ledger.Revision) (ledger.Revision, error) {
 	deploy := loadEntry(tx, name, n)
-	if deploy.record == nil {
-		return revision{}, noRevision(name, n)
+	if deploy.Record == nil {
+		return ledger.Revision{}, ledger.NoRevision(name, n)
 	}
 
 	// The stack was new or had been removed, whatever the history says.
 	before := deploy.Before
 	if before != nil && len(before.Services) == 0 {
-		return revision{Data: dataAmong(before, target.Data)}, nil
+		return ledger.Revision{Data: dataAmong(before, target.Data)}, nil
 	}
 
 	found, isKnown := stackLeftBy(tx, name, n-1)
 	if !isKnown {
-		return revision{}, errkind.NotFound("the changes of deploy %s are not known, since the history no longer has the revision before it", deploy.ID)
+		return ledger.Revision{}, errkind.NotFound("the changes of deploy %s are not known, since the history no longer has the revision before it", deploy.ID)
 	}
 	if before == nil {
 		return found, nil
 	}
 
 	// People may have scaled, rotated or removed something in between.
-	maps.DeleteFunc(found.Services, func(service string, _ service) bool {
+	maps.DeleteFunc(found.Services, func(service string, _ ledger.Service) bool {
 		_, existed := before.Services[service]
 		return !existed
 	})
 	found.Data = dataAmong(before, found.Data, target.Data)
-	return found.with(*before), nil
+	return found.With(*before), nil
 }
 
 // stackLeftBy returns the stack as a deploy left it, unless the history no longer tells. The caller may change its maps.
-func stackLeftBy(tx store.ReadTx, name string, n uint64) (_ revision, isKnown bool) {
-	left := revision{Services: map[string]service{}}
+func stackLeftBy(tx store.ReadTx, name string, n uint64) (_ ledger.Revision, isKnown bool) {
+	left := ledger.Revision{Services: map[string]ledger.Service{}}
 	if n == 0 {
 		return left, true
 	}
 
 	deploy := loadEntry(tx, name, n)
-	if deploy.record == nil {
+	if deploy.Record == nil {
 		return left, false
 	}
-	if !deploy.tookEffect() {
+	if !deploy.TookEffect() {
 		return stackLeftBy(tx, name, n-1)
 	}
 
-	maps.Copy(left.Services, deploy.content.Services)
-	left.Networks = maps.Clone(deploy.content.Networks)
-	left.Data = maps.Clone(deploy.content.Data)
+	maps.Copy(left.Services, deploy.Content.Services)
+	left.Networks = maps.Clone(deploy.Content.Networks)
+	left.Data = maps.Clone(deploy.Content.Data)
 
-	unreached := deploy.unreachedServices()
+	unreached := unreachedServices(deploy.Record)
 	if len(unreached) == 0 {
 		return left, true
 	}
@@ -79,7 +80,7 @@ func stackLeftBy(tx store.ReadTx, name string, n uint64) (_ revision, isKnown bo
 }
 
 // unreachedServices names the services that a failed deploy never came to, and so left as they were.
-func (r *record) unreachedServices() (names []string) {
+func unreachedServices(r *ledger.Record) (names []string) {
 	for _, st := range r.Steps {
 		if r.State == project.Failed && st.State == project.Waiting {
 			names = append(names, st.Name)
@@ -89,17 +90,17 @@ func (r *record) unreachedServices() (names []string) {
 }
 
 // loadEntry returns a revision with its record, which is nil if the history does not have it.
-func loadEntry(tx store.ReadTx, name string, n uint64) entry {
+func loadEntry(tx store.ReadTx, name string, n uint64) ledger.Entry {
 	id := project.ID(name, n)
-	if rec := load(tx, id); rec != nil {
-		return entry{rec, revisions.Get(tx, id).Value}
+	if rec := ledger.Load(tx, id); rec != nil {
+		return ledger.Entry{Record: rec, Content: ledger.Revisions.Get(tx, id).Value}
 	}
-	return unstoredUpdate(tx, id)
+	return ledger.UnstoredUpdate(tx, id)
 }
 
 // dataAmong returns those of the secrets and configs that the settings have a version of, with that version.
-func dataAmong(settings *stackSettings, candidates ...map[string]data) map[string]data {
-	existing := map[string]data{}
+func dataAmong(settings *ledger.StackSettings, candidates ...map[string]ledger.Data) map[string]ledger.Data {
+	existing := map[string]ledger.Data{}
 	for _, byID := range candidates {
 		for id, d := range byID {
 			if version, exists := settings.Data[id]; exists {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -80,15 +81,15 @@ func (s *server) planBeforeBuilds(ctx context.Context, req *request) (project.Pl
 
 func (p *planner) namesAtStake() (names []string) {
 	for _, risk := range p.risks {
-		names = withName(names, risk.Name)
+		names = ledger.WithName(names, risk.Name)
 	}
 	return names
 }
 
 // former returns the stack that a deploy follows. The data of a removed stack is still there, so its last revision counts.
-func (p *planner) former(tx store.ReadTx) revision {
+func (p *planner) former(tx store.ReadTx) ledger.Revision {
 	if len(p.before.Services) > 0 {
 		return p.before
 	}
-	return lastDeployed(tx, p.stack)
+	return ledger.LastDeployed(tx, p.stack)
 }

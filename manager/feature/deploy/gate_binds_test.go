@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/runtime/errkind"
 )
 
@@ -52,7 +53,7 @@ func (c *cluster) planWithDisks(disks nodeDisks, p project.Project, review proje
 	go func() { _ = nodes.Serve(c.logs) }()
 	defer nodes.Stop()
 
-	request := feature.Request{Ref: "shop", Body: encode(p), Author: author}
+	request := feature.Request{Ref: "shop", Body: ledger.Encode(p), Author: author}
 	request.Query, _ = url.ParseQuery(review.Query())
 	plan, err := c.routes[post+"plan"](c.Context(), request)
 	c.must(nil, err)

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -34,7 +35,7 @@ func parseMount(text string) mount.Mount {
 	}
 
 	m := mount.Mount{Type: mount.TypeBind, Source: parts[0], Target: parts[1], ReadOnly: slices.Contains(parts, "ro")}
-	if isPath(m.Source) {
+	if ledger.IsPath(m.Source) {
 		return m
 	}
 
@@ -52,7 +53,7 @@ func (c *cluster) claimAll(imageVolumes ...string) {
 	c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
 		catalog := volumes.Open(tx, nil)
 		for _, t := range tx.Tasks() {
-			if keepsRunning(t) {
+			if ledger.KeepsRunning(t) {
 				found := foundBy(tx.Service(t.ServiceID), t.Slot, imageVolumes)
 				catalog.Claim(&volumepb.ClaimRequest{NodeId: t.NodeID, TaskId: t.ID, Start: true, Found: found})
 			}
@@ -69,7 +70,7 @@ func foundBy(svc *store.Service, slot uint64, imageVolumes []string) (found []*v
 	}
 
 	anonymous := slices.Clone(imageVolumes)
-	for _, m := range mountsOfSpec(svc.Spec) {
+	for _, m := range ledger.MountsOfSpec(svc.Spec) {
 		anonymous = slices.DeleteFunc(anonymous, func(target string) bool { return target == m.Target })
 		if m.Source == "" {
 			anonymous = append(anonymous, m.Target)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestTheGateRefusesADeviceThatMayNotBeMounted(t *testing.T) {
@@ -31,7 +32,7 @@ func TestTheGateRefusesADeviceThatMayNotBeMounted(t *testing.T) {
 				switch {
 				case test.want == "" && len(notices) == 0:
 				case test.want == "", len(notices) != 1, !strings.HasPrefix(notices[0].Text, test.want):
-					c.Errorf("got %s, want %q", encode(notices), test.want)
+					c.Errorf("got %s, want %q", ledger.Encode(notices), test.want)
 				}
 			})
 		})

@@ -23,6 +23,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
@@ -90,19 +91,19 @@ func TestNoFileOfTheManualNeedsAllow(t *testing.T) {
 				c.claimAll()
 				passes("unchanged", file)
 
-				edited := clone(file)
+				edited := ledger.Clone(file)
 				for _, s := range edited.Services {
 					name, _, _ := strings.Cut(s.Spec.TaskTemplate.ContainerSpec.Image, ":")
 					s.Spec.TaskTemplate.ContainerSpec.Image = name + ":next"
 				}
 				passes("new images", edited)
 
-				edited = clone(file)
+				edited = ledger.Clone(file)
 				edited.Services = append(edited.Services, app("extra", "v1", storedIn("shop_extra:/extra")))
 				passes("one more service", edited)
 
 				for _, s := range file.Services {
-					if len(mountsOfSpec(&s.Spec)) == 0 && !route.IsRouted(&s.Spec) {
+					if len(ledger.MountsOfSpec(&s.Spec)) == 0 && !route.IsRouted(&s.Spec) {
 						passes("without "+s.Spec.Name, withoutService(file, s.Spec.Name))
 					}
 				}
@@ -112,7 +113,7 @@ func TestNoFileOfTheManualNeedsAllow(t *testing.T) {
 }
 
 func withoutService(file project.Project, name string) project.Project {
-	file = clone(file)
+	file = ledger.Clone(file)
 	file.Services = slices.DeleteFunc(file.Services, func(s project.Service) bool { return s.Spec.Name == name })
 	for _, s := range file.Services {
 		delete(s.DependsOn, name)
@@ -172,20 +173,20 @@ func (c *cluster) providePrerequisites(text string, file project.Project) {
 	}
 
 	for _, s := range file.Services {
-		for _, name := range externalVolumes(&s.Spec) {
+		for _, name := range ledger.ExternalVolumesOf(&s.Spec) {
 			external = append(external, &volumepb.Found{Name: name, Kind: string(volume.Named), Id: name, Generation: 1})
 		}
 		for _, n := range s.Spec.TaskTemplate.Networks {
 			if !made[n.Target] && n.Target != "host" {
 				made[n.Target] = true
-				c.must(c.control.CreateNetwork(c.Context(), &api.CreateRequest{SpecJson: encode(map[string]string{"Name": n.Target})}))
+				c.must(c.control.CreateNetwork(c.Context(), &api.CreateRequest{SpecJson: ledger.Encode(map[string]string{"Name": n.Target})}))
 			}
 		}
 		for _, ref := range s.Spec.TaskTemplate.ContainerSpec.Secrets {
 			if !made[ref.SecretName] {
 				made[ref.SecretName] = true
 				spec := swarm.SecretSpec{Annotations: swarm.Annotations{Name: ref.SecretName}, Data: []byte("a")}
-				c.must(c.control.CreateDependency(c.Context(), &api.DependencyRequest{Kind: store.KindSecret, SpecJson: encode(spec)}))
+				c.must(c.control.CreateDependency(c.Context(), &api.DependencyRequest{Kind: store.KindSecret, SpecJson: ledger.Encode(spec)}))
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestANewlyListedPort(t *testing.T) {
@@ -31,7 +32,7 @@ func TestANewlyListedPort(t *testing.T) {
 
 				plan := c.plan(search(test.image))
 				if atStake(plan) != "" || !strings.Contains(strings.Join(plan.Warnings, "\n"), test.wantsNote) {
-					c.Errorf("notices: %s", encode(plan.Notices))
+					c.Errorf("notices: %s", ledger.Encode(plan.Notices))
 				}
 
 				c.deploy(search(test.image), project.Succeeded)
@@ -39,7 +40,7 @@ func TestANewlyListedPort(t *testing.T) {
 					c.Errorf("the label is %q, want %q", got, test.want)
 				}
 				if again := c.plan(search(test.image)); len(again.Changes) > 0 {
-					c.Errorf("the next plan has changes: %s", encode(again.Changes))
+					c.Errorf("the next plan has changes: %s", ledger.Encode(again.Changes))
 				}
 			})
 		})

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 const databasePortLabel = "skein.ports.5432:5432/tcp"
@@ -57,10 +58,10 @@ func TestWhoReachesADatabasePort(t *testing.T) {
 
 				plan := c.plan(file)
 				if atStake(plan) != test.refused || !strings.Contains(strings.Join(plan.Warnings, "\n"), test.wantsNote) {
-					c.Errorf("notices: %s", encode(plan.Notices))
+					c.Errorf("notices: %s", ledger.Encode(plan.Notices))
 				}
 				if test.deployed != absent && slices.ContainsFunc(plan.Changes, func(c project.Change) bool { return len(c.Tasks) > 0 }) {
-					c.Errorf("tasks change: %s", encode(plan.Changes))
+					c.Errorf("tasks change: %s", ledger.Encode(plan.Changes))
 				}
 
 				file.Plan = plan.Digest
@@ -72,7 +73,7 @@ func TestWhoReachesADatabasePort(t *testing.T) {
 				file.Plan = ""
 				again := c.planReviewed(file, project.Review{})
 				if len(again.Changes) > 0 || slices.ContainsFunc(again.Notices, func(n project.PlanNotice) bool { return !n.Routine }) {
-					c.Errorf("the next plan is not routine: %s", encode(again))
+					c.Errorf("the next plan is not routine: %s", ledger.Encode(again))
 				}
 			})
 		})
@@ -93,7 +94,7 @@ func TestAClosedDatabasePortStaysClosed(t *testing.T) {
 		}},
 		{name: "Docker's stack deploy", write: func(c *cluster) {
 			db, spec := c.service("db"), publishingDatabase("v1", "").Services[0].Spec
-			c.must(c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: db.Id, Version: db.Meta.Version, SpecJson: encode(spec), FromFile: true}))
+			c.must(c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: db.Id, Version: db.Meta.Version, SpecJson: ledger.Encode(spec), FromFile: true}))
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -105,7 +106,7 @@ func TestAClosedDatabasePortStaysClosed(t *testing.T) {
 
 				spec := c.service("db").Spec
 				if spec.TaskTemplate.ContainerSpec.Image != "v1" || spec.Labels[databasePortLabel] != "127.0.0.1" {
-					c.Errorf("got %s", encode(spec))
+					c.Errorf("got %s", ledger.Encode(spec))
 				}
 			})
 		})
@@ -140,13 +141,13 @@ func TestTheGateRefusesAPortPastAnAllowlist(t *testing.T) {
 				c.deploy(file(test.before), project.Succeeded)
 
 				if plan := c.plan(file(test.after)); atStake(plan) != test.want {
-					c.Errorf("notices: %s", encode(plan.Notices))
+					c.Errorf("notices: %s", ledger.Encode(plan.Notices))
 				}
 
 				c.deployAllowing(file(test.after), project.Succeeded, strings.Fields(test.want)...)
 				again := c.plan(file(test.after))
 				if slices.ContainsFunc(again.Notices, func(n project.PlanNotice) bool { return !n.Routine }) {
-					c.Errorf("the next plan is not routine: %s", encode(again.Notices))
+					c.Errorf("the next plan is not routine: %s", ledger.Encode(again.Notices))
 				}
 			})
 		})

@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/volumepb"
 	"skein/manager/control"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // ruleCases are two requests to one cluster. They differ in as little as possible.
@@ -85,17 +86,17 @@ func (c *cluster) checkRule(code project.RiskCode, cases ruleCases) {
 
 	got := c.refusalsOf(cases.refused)
 	if len(got) != 1 || got[0].Code != code || got[0].Allow != cases.atStake {
-		c.Errorf("want one refusal, of %q by %s, got %s", cases.atStake, code, encode(got))
+		c.Errorf("want one refusal, of %q by %s, got %s", cases.atStake, code, ledger.Encode(got))
 	}
 
 	allowed := cases.refused
 	allowed.review.Allow = []string{cases.atStake}
 	if got := c.refusalsOf(allowed); len(got) > 0 {
-		c.Errorf("--allow %s leaves the refusals %s", cases.atStake, encode(got))
+		c.Errorf("--allow %s leaves the refusals %s", cases.atStake, ledger.Encode(got))
 	}
 
 	if got := c.refusalsOf(cases.passes); len(got) > 0 {
-		c.Errorf("the case that should pass has the refusals %s", encode(got))
+		c.Errorf("the case that should pass has the refusals %s", ledger.Encode(got))
 	}
 }
 
@@ -123,7 +124,7 @@ func (c *cluster) refusalsOf(r planRequest) []project.PlanNotice {
 
 	query, err := url.ParseQuery(r.review.Query())
 	c.must(nil, err)
-	plan, err := routes[post+"plan"](c.Context(), feature.Request{Ref: cmp.Or(r.stack, "shop"), Query: query, Body: encode(r.file)})
+	plan, err := routes[post+"plan"](c.Context(), feature.Request{Ref: cmp.Or(r.stack, "shop"), Query: query, Body: ledger.Encode(r.file)})
 	c.must(nil, err)
 
 	return slices.DeleteFunc(plan.(project.Plan).Notices, func(n project.PlanNotice) bool { return !n.Refuses })

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // atStake returns the names for which a plan is refused.
@@ -127,7 +128,7 @@ func TestWhichDeploysTakeAllHosts(t *testing.T) {
 	type hosts = map[string]string // by service; "": no route
 	file := func(routes hosts, prune bool) project.Project {
 		p := project.Project{Prune: prune}
-		for _, name := range keys(routes) {
+		for _, name := range ledger.SortedKeys(routes) {
 			p.Services = append(p.Services, app(name, "v1", routedAt(routes[name])))
 		}
 		return p

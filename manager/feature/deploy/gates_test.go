@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -65,7 +66,7 @@ func TestGatesOutlastDeploysAndRollbacks(t *testing.T) {
 func (c *cluster) describeGates() string {
 	var services []string
 	c.store.View(func(tx store.ReadTx) {
-		for _, svc := range servicesOf(tx, "shop") {
+		for _, svc := range ledger.ServicesOf(tx, "shop") {
 			text := describePolicies(svc)
 			for _, r := range route.Of(svc.Spec.Labels) {
 				text += " " + r.String()

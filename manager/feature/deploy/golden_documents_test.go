@@ -3,6 +3,7 @@ package deploy
 import (
 	"testing"
 
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store/appvars"
 	"skein/manager/store/storetest"
 )
@@ -10,10 +11,10 @@ import (
 func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, appvars.Remembered)
 	storetest.CheckGolden(t, pageFiles)
-	storetest.CheckGolden(t, stacks)
-	storetest.CheckGolden(t, fallbacks)
-	storetest.CheckGolden(t, records, "Answers")
-	storetest.CheckGolden(t, revisions)
-	storetest.CheckGolden(t, active)
-	storetest.CheckGolden(t, sources)
+	storetest.CheckGolden(t, ledger.Stacks)
+	storetest.CheckGolden(t, ledger.Fallbacks)
+	storetest.CheckGolden(t, ledger.Records, "Answers")
+	storetest.CheckGolden(t, ledger.Revisions)
+	storetest.CheckGolden(t, ledger.Active)
+	storetest.CheckGolden(t, ledger.Sources)
 }

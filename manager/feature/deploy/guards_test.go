@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -22,11 +23,11 @@ func TestCredentialsAreHidden(t *testing.T) {
 		const places = 2 // a change is among the fields, and in the summary
 		hidden := func(route, ref string, body any) {
 			c.Helper()
-			text := string(encode(ask[any](c, route, ref, body)))
+			text := string(ledger.Encode(ask[any](c, route, ref, body)))
 			if strings.Contains(text, "hunter") || strings.Count(text, "(hidden, changed)") != 3*places {
 				c.Errorf("%s: want three hidden changes: %s", route, text)
 			}
-			text = string(encode(ask[any](c, route, ref+"&show-credentials", body)))
+			text = string(ledger.Encode(ask[any](c, route, ref+"&show-credentials", body)))
 			if strings.Count(text, "hunter") != 6*places {
 				c.Errorf("%s with show-credentials: %s", route, text)
 			}
@@ -68,11 +69,11 @@ func TestWhatACancelBringsBack(t *testing.T) {
 		c.store.View(func(tx store.ReadTx) {
 			back := returnOfCancel(tx, d.ID, api.Author{User: "bob"})
 			if len(back.Specs) != 1 || back.Specs[0].TaskTemplate.ContainerSpec.Image != "v1" || back.Specs[0].Name != "shop_web" || len(back.Data) != 1 {
-				c.Errorf("want the old web and the secret: %s", encode(back))
+				c.Errorf("want the old web and the secret: %s", ledger.Encode(back))
 			}
 			own := returnOfCancel(tx, d.ID, api.Author{User: "ann"})
 			if len(own.Specs)+len(own.Data) > 0 {
-				c.Errorf("the user's own deploy is checked again: %s", encode(own))
+				c.Errorf("the user's own deploy is checked again: %s", ledger.Encode(own))
 			}
 		})
 	})

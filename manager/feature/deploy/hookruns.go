@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -13,21 +14,21 @@ import (
 // No rollback writes a hook, so a hook keeps the code of the last deploy that ran it. It is among the abandoned if that deploy has failed,
 // or if a rollback has followed it: running it again could repeat the damage that a restore is to repair.
 func HooksRunSince(tx store.ReadTx, stack string, since time.Time) (inForce, abandoned []string) {
-	rolledBackLater := slices.ContainsFunc(unstoredUpdates(tx, stack), func(e entry) bool { return e.isRollbackByHand() })
+	rolledBackLater := slices.ContainsFunc(ledger.UnstoredUpdates(tx, stack), func(e ledger.Entry) bool { return e.IsRollbackByHand() })
 	seen := map[string]bool{}
 
-	for _, rec := range history(tx, stack) {
-		rolledBackLater = rolledBackLater || rec.isRollbackByHand()
+	for _, rec := range ledger.History(tx, stack) {
+		rolledBackLater = rolledBackLater || rec.IsRollbackByHand()
 		runsHooks := rec.Source == project.FromProject || rec.Source == project.FromDocker
 		hadEnded := !rec.Ended.IsZero() && rec.Ended.Before(since)
 		if !runsHooks || hadEnded {
 			continue
 		}
 
-		hasFailed := rec.State != project.Running && !rec.isBaseline()
+		hasFailed := rec.State != project.Running && !rec.IsBaseline()
 		for _, st := range rec.Steps {
 			svc := tx.ServiceByName(st.Name)
-			isHook := svc != nil && hookOf(svc.Spec) != ""
+			isHook := svc != nil && ledger.HookOf(svc.Spec) != ""
 			hasRun := st.Action != "" && !st.Written.IsZero()
 			if !isHook || !hasRun || seen[st.Name] {
 				continue
@@ -42,9 +43,4 @@ func HooksRunSince(tx store.ReadTx, stack string, since time.Time) (inForce, aba
 		}
 	}
 	return inForce, abandoned
-}
-
-// isRollbackByHand reports whether a person has asked to roll back the stack or one of its services.
-func (r *record) isRollbackByHand() bool {
-	return r.Source == project.FromRollback || len(r.Abandons) > 0
 }

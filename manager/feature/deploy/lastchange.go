@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -20,9 +21,9 @@ type Ending struct {
 
 // LastChange returns the ending of the newest deploy that has changed a service of the stack, and is over.
 func LastChange(tx store.ReadTx, stack string) Ending {
-	for _, revision := range slices.Backward(stacks.Get(tx, stack).Value.Revisions) {
-		r := load(tx, project.ID(stack, revision))
-		if r == nil || !r.State.Done() || !isResponsibleForAny(r.Steps) {
+	for _, revision := range slices.Backward(ledger.Stacks.Get(tx, stack).Value.Revisions) {
+		r := ledger.Load(tx, project.ID(stack, revision))
+		if r == nil || !r.State.Done() || !ledger.IsResponsibleForAny(r.Steps) {
 			continue
 		}
 		ending := Ending{At: r.Ended, Settled: r.State == project.Succeeded || r.State == project.RolledBack}
@@ -37,12 +38,12 @@ func LastChange(tx store.ReadTx, stack string) Ending {
 // NeverWorked returns the services that have failed the stack's latest test of new routes, and its time. It returns none once a later
 // change has succeeded. One that was rolled back has only brought them back.
 func NeverWorked(tx store.ReadTx, stack string) (down []answers.Down, tested time.Time) {
-	for _, revision := range slices.Backward(stacks.Get(tx, stack).Value.Revisions) {
-		switch r := load(tx, project.ID(stack, revision)); {
+	for _, revision := range slices.Backward(ledger.Stacks.Get(tx, stack).Value.Revisions) {
+		switch r := ledger.Load(tx, project.ID(stack, revision)); {
 		case r == nil:
 		case r.NewRoutes != nil:
 			return r.NewRoutes.Down, r.Ended
-		case r.State == project.Succeeded && isResponsibleForAny(r.Steps):
+		case r.State == project.Succeeded && ledger.IsResponsibleForAny(r.Steps):
 			return nil, time.Time{}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // releaseOf is a project whose web has the variables KEY and TAG. A version is "IMAGE" or "IMAGE:TAG", and TAG comes from the folder.
@@ -48,7 +49,7 @@ func (c *cluster) playWithVariables(script string) {
 		case "unset":
 			c.changeVariables(project.VariableChange{Unset: words[1:]})
 		case "many-sets": // more than the history keeps
-			for i := range keptRevisions + 2 {
+			for i := range ledger.KeptRevisions + 2 {
 				c.changeVariables(settingOf("KEY", fmt.Sprint(i)))
 			}
 		case "rollback-to":

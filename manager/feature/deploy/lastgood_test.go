@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func (c *cluster) wantImageOf(service, want string) {
@@ -18,7 +19,7 @@ func (c *cluster) wantImageOf(service, want string) {
 }
 
 func (c *cluster) labelWeb(label, value string) {
-	web := project.Service{Spec: *clone(c.service("web").Spec)}
+	web := project.Service{Spec: *ledger.Clone(c.service("web").Spec)}
 	web.Spec.Labels = route.Number(web.Spec.Labels)
 	web.Spec.Labels[label] = value
 	c.send(web)
@@ -90,7 +91,7 @@ func TestARollbackStepsOverMaintenance(t *testing.T) {
 					}
 				}
 				c.wantImageOf("web", "a")
-				if labels := c.service("web").Spec.Labels; inMaintenance(labels) != closed {
+				if labels := c.service("web").Spec.Labels; ledger.InMaintenance(labels) != closed {
 					c.Errorf("web has %v, want maintenance %v", labels, closed)
 				}
 			})

@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/setting"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // longHold is from when on callers may have run out of workers, because all of those waited for a connection.
@@ -24,7 +25,7 @@ func (s *server) noteLongHolds(p *pass) {
 		return
 	}
 
-	for _, name := range keys(p.target.Services) {
+	for _, name := range ledger.SortedKeys(p.target.Services) {
 		svc := p.target.Services[name]
 		held := observer.LastHold(svc.ID)
 		ownerHasChosen := setting.HoldTimeout.Lookup(svc.Spec.Labels) != nil
@@ -37,6 +38,6 @@ func (s *server) noteLongHolds(p *pass) {
 		if waited >= expiredHold {
 			outcome = " That is the limit, so some may have failed."
 		}
-		p.log("Requests to %s waited up to %v during the restart.%s", name, waited, outcome)
+		p.Log("Requests to %s waited up to %v during the restart.%s", name, waited, outcome)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/dispatcher"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestALongHoldIsNamed(t *testing.T) {
@@ -30,7 +31,7 @@ func TestALongHoldIsNamed(t *testing.T) {
 				c.mu.Unlock()
 
 				d := c.deploy(shop(app("search", "v2", tt.options...)), project.Succeeded)
-				if got := bytes.Contains(encode(d.Events), []byte("Requests to shop_search waited up to")); got != tt.want {
+				if got := bytes.Contains(ledger.Encode(d.Events), []byte("Requests to shop_search waited up to")); got != tt.want {
 					c.Errorf("the wait is named: %t, want %t", got, tt.want)
 				}
 			})

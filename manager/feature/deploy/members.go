@@ -12,12 +12,11 @@ import (
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
-	"skein/manager/store/memberstate"
-	"skein/manager/store/updatestate"
 )
 
 func (s *server) listMemberSets(context.Context, feature.Request) (sets []memberset.Set, _ error) {
@@ -50,7 +49,7 @@ func (p *planner) warnOfMissingMembers(context.Context) error {
 // warnOfSharedNodes names the members that are on one node after the forecast.
 func (p *planner) warnOfSharedNodes(context.Context) error {
 	p.view(func(tx store.ReadTx) {
-		planned := func(m memberset.Member) bool { return p.rec.step(tx.Service(m.ServiceID).Name) != nil }
+		planned := func(m memberset.Member) bool { return p.rec.Step(tx.Service(m.ServiceID).Name) != nil }
 		for _, set := range orchestrator.MemberSets(tx, time.Now()) {
 			if !slices.ContainsFunc(set.Members, planned) {
 				continue
@@ -89,25 +88,6 @@ func heldOnNode(before, after []memberset.Set, nodeID string) (held []string) {
 	return held
 }
 
-// force lets the members of a service go although others are missing, until endForce.
-func force(tx store.WriteTx, want service) {
-	if want.Spec != nil && (want.Spec.Labels[memberset.Label] != "" || memberstate.IsMember(tx.Service(want.ID))) {
-		tx.Add(updatestate.SetForced(want.ID, true))
-	}
-}
-
-// endForce is for the verdict. A rollback before it is forced too, or it would wait for the same missing member.
-func (r *record) endForce(tx store.WriteTx) {
-	if !r.Options.Force {
-		return
-	}
-	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
-		if updatestate.Read(tx, svc.ID).Forced {
-			tx.Add(updatestate.SetForced(svc.ID, false))
-		}
-	}
-}
-
 func (p *pass) memberSetOf(svc *store.Service) memberset.Set {
 	set, lookAgain := orchestrator.MemberSetOf(p.tx, svc, p.now)
 	if lookAgain != 0 {
@@ -137,7 +117,7 @@ func (p *pass) givesUpOn(svc *store.Service) bool {
 
 // repairsMember reports whether a step has a missing member for which another step of the deploy is held. It must then not wait for the
 // services that it depends on, or the two would wait for each other.
-func (p *pass) repairsMember(st *step) bool {
+func (p *pass) repairsMember(st *ledger.Step) bool {
 	svc := p.service(st.Name)
 	set := p.memberSetOf(svc)
 	missing := func(m memberset.Member) bool { return m.ServiceID == svc.Id && m.State == memberset.Missing }

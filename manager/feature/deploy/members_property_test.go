@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/runtime/reason"
@@ -63,7 +64,7 @@ func runMemberHistory(c *cluster, random *rand.Rand) {
 		p.Supersede = true
 		return p
 	}
-	c.Logf("%s", encode(version("v0")))
+	c.Logf("%s", ledger.Encode(version("v0")))
 	c.deploy(version("v0"), project.Succeeded)
 	c.watchStops(2)
 

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
@@ -158,7 +159,7 @@ func TestDrainWaitsForAMissingMember(t *testing.T) {
 			var version uint64
 			c.store.View(func(tx store.ReadTx) { version = tx.Node(id).Meta.Version })
 			spec := swarm.NodeSpec{Annotations: swarm.Annotations{Labels: labels}, Availability: to}
-			c.must(c.control.UpdateNode(c.Context(), &api.UpdateRequest{Ref: id, Version: version, SpecJson: encode(spec)}))
+			c.must(c.control.UpdateNode(c.Context(), &api.UpdateRequest{Ref: id, Version: version, SpecJson: ledger.Encode(spec)}))
 			time.Sleep(20 * time.Minute)
 		}
 		c.deploy(form.project("v1", memberOfDB), project.Succeeded)

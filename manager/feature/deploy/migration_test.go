@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/migrate"
 	"skein/manager/store"
 )
@@ -35,9 +36,9 @@ func TestNextDeployTakesOverFromOneThatAnUpgradeHasEnded(t *testing.T) {
 				written := c.service("web").Revision
 
 				c.upgrade(func(tx store.WriteTx) error {
-					rec := load(tx, stuck.ID)
+					rec := ledger.Load(tx, stuck.ID)
 					rec.Before, rec.Seen = nil, nil
-					rec.save(tx)
+					rec.Save(tx)
 					return nil
 				})
 

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/oneoff"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 )
@@ -22,7 +23,7 @@ const maxNamed = 5
 // stackChange is a deploy, a rollback or a removal, as the services outside its stack see it.
 type stackChange struct {
 	stack         string
-	before, after revision
+	before, after ledger.Revision
 	// removes is set if the stack's networks, secrets and configs go too. A deploy leaves them.
 	removes bool
 	// user is who asks. The notices name only what that user may read, so they must not be stored.
@@ -50,7 +51,7 @@ func userOf(tx store.ReadTx, author api.Author) *api.User {
 func neighboursOf(tx store.ReadTx, stacks ...string) (neighbours []*store.Service) {
 	for _, svc := range tx.Services() {
 		isTemporary := oneoff.Is(svc.Spec) || placeholder.Is(svc.Spec) || previewstate.Includes(tx, svc.Spec)
-		if !isTemporary && !slices.Contains(stacks, stackOf(svc.Spec)) {
+		if !isTemporary && !slices.Contains(stacks, ledger.StackOf(svc.Spec)) {
 			neighbours = append(neighbours, svc)
 		}
 	}
@@ -58,8 +59,6 @@ func neighboursOf(tx store.ReadTx, stacks ...string) (neighbours []*store.Servic
 	slices.SortFunc(neighbours, func(a, b *store.Service) int { return cmp.Compare(a.Name, b.Name) })
 	return neighbours
 }
-
-func stackOf(spec *swarm.ServiceSpec) string { return spec.Labels[api.StackLabel] }
 
 // notices returns one for each secret, config, volume and network whose change concerns a neighbour.
 func (c stackChange) notices(tx store.ReadTx) []project.PlanNotice {
@@ -83,7 +82,7 @@ func (c stackChange) neighboursWith(test func(*swarm.ServiceSpec) bool) (found [
 func (c stackChange) name(services []*store.Service) string {
 	var names []string
 	for _, svc := range services {
-		if c.user.MayRead(stackOf(svc.Spec)) {
+		if c.user.MayRead(ledger.StackOf(svc.Spec)) {
 			names = append(names, svc.Name)
 		}
 	}
@@ -120,7 +119,7 @@ func (c *Change) asSeenByNeighbours() stackChange {
 }
 
 // RemovalNotices is NeighbourNotices for the removal of a stack. The services of the stacks that go with it are no neighbours.
-func RemovalNotices(tx store.ReadTx, stack string, removed revision, removedTogether []string, user *api.User) []project.PlanNotice {
+func RemovalNotices(tx store.ReadTx, stack string, removed ledger.Revision, removedTogether []string, user *api.User) []project.PlanNotice {
 	neighbours := neighboursOf(tx, append(slices.Clone(removedTogether), stack)...)
 	return stackChange{stack: stack, before: removed, removes: true, user: user, neighbours: neighbours}.notices(tx)
 }

@@ -9,12 +9,13 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
 // dataNotices covers the stack's secrets and configs that get another version, or that it removes.
 func (c stackChange) dataNotices() (notices []project.PlanNotice) {
-	for _, id := range keys(c.before.Data) {
+	for _, id := range ledger.SortedKeys(c.before.Data) {
 		old := c.before.Data[id]
 		version := c.after.Data[id].Version
 		if !c.removes && version == old.Version {
@@ -42,14 +43,14 @@ func (c stackChange) describeVersions(users []*store.Service, id string, current
 	usersByEffect := map[string][]*store.Service{}
 	for _, svc := range users {
 		effect := "may keep another version"
-		if c.user.MayRead(stackOf(svc.Spec)) {
+		if c.user.MayRead(ledger.StackOf(svc.Spec)) {
 			effect = effectOfVersion(svc.Spec, referenceTo(svc.Spec, id), current)
 		}
 		usersByEffect[effect] = append(usersByEffect[effect], svc)
 	}
 
 	var parts []string
-	for _, effect := range keys(usersByEffect) {
+	for _, effect := range ledger.SortedKeys(usersByEffect) {
 		parts = append(parts, c.name(usersByEffect[effect])+" "+effect)
 	}
 	if len(parts) > maxNamed {
@@ -66,10 +67,10 @@ func effectOfVersion(spec *swarm.ServiceSpec, ref rotation.Reference, current ui
 		return "will get it at once"
 	case ref.Version == 0:
 		return "will get it with the next run"
-	case stackOf(spec) == "":
+	case ledger.StackOf(spec) == "":
 		return fmt.Sprintf("will keep version %d", ref.Version)
 	}
-	return fmt.Sprintf("will keep version %d until stack %s is deployed", ref.Version, stackOf(spec))
+	return fmt.Sprintf("will keep version %d until stack %s is deployed", ref.Version, ledger.StackOf(spec))
 }
 
 // referenceTo returns a spec's use of a secret or config. It is zero if there is none.

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -85,7 +86,7 @@ func (c stackChange) callersAmong(services []*store.Service, hosts map[string]bo
 	names := namesByStack(c.neighbours)
 
 	for _, svc := range services {
-		stack := stackOf(svc.Spec)
+		stack := ledger.StackOf(svc.Spec)
 		// Only those who may deploy a service see its environment. Anybody else could guess its values here, by choosing aliases.
 		if !c.user.MayDeploy(stack) {
 			continue

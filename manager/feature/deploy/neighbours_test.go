@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 )
@@ -41,7 +42,7 @@ func ownVolume(name string) option {
 }
 
 func attached(network string, aliases ...string) option {
-	return with(`"TaskTemplate":{"Networks":[{"Target":%q,"Aliases":%s}]}`, network, encode(aliases))
+	return with(`"TaskTemplate":{"Networks":[{"Target":%q,"Aliases":%s}]}`, network, ledger.Encode(aliases))
 }
 
 func withBackNetwork(p project.Project) project.Project {
@@ -138,7 +139,7 @@ func TestWhoLearnsOfANeighbour(t *testing.T) {
 					t.Fatalf("want one warning each: %q, %+v, %q", plan.Warnings, removal.RemovalNotices, started.Warnings)
 				}
 				for _, response := range []any{plan, removal, started} {
-					if text := string(encode(response)); strings.Contains(text, "blog") != test.isNamed {
+					if text := string(ledger.Encode(response)); strings.Contains(text, "blog") != test.isNamed {
 						t.Errorf("want the neighbour named: %v, got %s", test.isNamed, text)
 					}
 				}
@@ -146,7 +147,7 @@ func TestWhoLearnsOfANeighbour(t *testing.T) {
 				// "deploy inspect", the history and webhooks all come from the record.
 				c.await(started, project.Succeeded)
 				c.store.View(func(tx store.ReadTx) {
-					if stored := string(encode(load(tx, started.ID))); strings.Contains(stored, "blog") {
+					if stored := string(ledger.Encode(ledger.Load(tx, started.ID))); strings.Contains(stored, "blog") {
 						t.Errorf("the record names the neighbour: %s", stored)
 					}
 				})

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // volumeUse is how some services mount one volume. It is zero if none does.
@@ -45,9 +46,9 @@ func volumeUses(specs ...*swarm.ServiceSpec) map[string]volumeUse {
 
 // volumeNotices covers the volumes that the stack begins to read without having asked to share them, and those that lose their last writer.
 func (c stackChange) volumeNotices() (notices []project.PlanNotice) {
-	before, after := volumeUses(c.before.allSpecs()...), volumeUses(c.after.allSpecs()...)
+	before, after := volumeUses(c.before.AllSpecs()...), volumeUses(c.after.AllSpecs()...)
 
-	for _, name := range keys(before, after) {
+	for _, name := range ledger.SortedKeys(before, after) {
 		var text string
 		switch {
 		case !before[name].mounted && after[name].declared && !after[name].written:

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/migrate"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
@@ -18,7 +19,7 @@ import (
 
 // runOneOff starts a command like a spec. It never ends.
 func (c *cluster) runOneOff(like swarm.ServiceSpec) *store.Service {
-	spec := swarm.ServiceSpec{Annotations: named("run"), TaskTemplate: clone(like.TaskTemplate), Mode: swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{}}}
+	spec := swarm.ServiceSpec{Annotations: named("run"), TaskTemplate: ledger.Clone(like.TaskTemplate), Mode: swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{}}}
 	spec.Labels[oneoff.Label] = like.Name
 	spec.TaskTemplate.ContainerSpec.Image = "hang"
 
@@ -64,7 +65,7 @@ func TestOneOffCommandOutlivesDeploys(t *testing.T) {
 					return n.Severity == project.Informs && strings.Contains(n.Text, job.Name)
 				}
 				if plan := c.plan(version("v4", "old")); !slices.ContainsFunc(plan.Notices, isNote) {
-					c.Errorf("the plan does not note the command: %s", encode(plan))
+					c.Errorf("the plan does not note the command: %s", ledger.Encode(plan))
 				}
 				c.removeShop(3, 0)
 			})
@@ -77,17 +78,17 @@ func TestOneOffCommandInAStoredRevision(t *testing.T) {
 		first := c.deploy(shop(app("web", "v1")), project.Succeeded)
 		job := c.runOneOff(*c.service("web").Spec)
 
-		var stored revision
-		c.store.View(func(tx store.ReadTx) { stored = revisions.Get(tx, first.ID).Value })
-		stored.Services[job.Name] = service{ID: job.Id, Spec: job.Spec}
-		storetest.Commit(c, c.store, revisions.Put(first.ID, stored))
+		var stored ledger.Revision
+		c.store.View(func(tx store.ReadTx) { stored = ledger.Revisions.Get(tx, first.ID).Value })
+		stored.Services[job.Name] = ledger.Service{ID: job.Id, Spec: job.Spec}
+		storetest.Commit(c, c.store, ledger.Revisions.Put(first.ID, stored))
 		c.must(nil, migrate.Run(c.Context(), c.store))
 
 		if second := c.deploy(shop(app("web", "v2")), project.Succeeded); second.Revision != 2 {
 			c.Errorf("the next deploy is %s: the command was taken for an update by hand", second.ID)
 		}
 		if changes := ask[[]project.Change](c, "GET /skein/stacks/{id}/diff", "shop", nil); len(changes) != 1 {
-			c.Errorf("want only web to differ: %s", encode(changes))
+			c.Errorf("want only web to differ: %s", ledger.Encode(changes))
 		}
 
 		c.must(c.control.RemoveService(c.Context(), &api.RemoveRequest{Ref: job.Id}))

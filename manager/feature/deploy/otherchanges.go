@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/versions"
@@ -34,7 +35,7 @@ func rotationsOf(tx store.ReadTx, stack string) (changes []project.Deploy) {
 	if stack == "" {
 		return nil // The services that are in no stack would match.
 	}
-	for _, id := range keys(capture(tx, stack).Data) {
+	for _, id := range ledger.SortedKeys(ledger.Capture(tx, stack).Data) {
 		for _, r := range versions.Rotations(tx, id) {
 			changes = append(changes, project.Deploy{
 				Stack:   stack,

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/account"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -30,7 +31,7 @@ func (s *server) file(_ context.Context, r feature.Request) (f account.StackFile
 		f = pageFiles.Get(tx, r.Ref).Value
 		if source := appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions); len(source.Files) == 1 && source.Time.After(f.Saved) {
 			f = account.StackFile{
-				Text: source.Files[0].Text, Variables: keys(source.Values), Profiles: strings.Join(source.Profiles, ","),
+				Text: source.Files[0].Text, Variables: ledger.SortedKeys(source.Values), Profiles: strings.Join(source.Profiles, ","),
 				Deploy: source.Deploy, Author: source.Author, Saved: source.Time,
 			}
 		}
@@ -47,7 +48,7 @@ func pageSource(tx store.ReadTx, stack string) *project.Source {
 	return &project.Source{
 		Files: []project.SourceFile{{Name: "compose.yaml", Text: f.Text}}, Profiles: strings.Fields(strings.ReplaceAll(f.Profiles, ",", " ")),
 		Deploy: f.Deploy, Author: f.Author, Time: f.Saved,
-		Outdated: f.Deploy != project.ID(stack, stacks.Get(tx, stack).Value.latest()),
+		Outdated: f.Deploy != project.ID(stack, ledger.Stacks.Get(tx, stack).Value.Latest()),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
@@ -26,40 +27,40 @@ const (
 
 // pass is one look at a deploy. It changes the record, and collects what is to be committed with it.
 type pass struct {
-	*record
-	tx     *collector
+	*ledger.Record
+	tx     *ledger.Collector
 	now    time.Time
-	target revision
+	target ledger.Revision
 	status map[string]servicestatus.Status // of the services that were written before this pass
 	startNews
 
-	decodedFallback *revision // see fallback
+	decodedFallback *ledger.Revision // see fallback
 
 	listener *listener
 	heard    answers.Outcome
 
-	unproven []*step   // those that this pass has given stakeUnproven
-	starting []string  // tasks whose start a step waits for
-	wake     time.Time // when the next pass is due, even if the store does not change
-	changed  bool      // the record has to be saved
-	newCause bool      // this pass has found the deploy's failure, so the task's log is still to be read
+	unproven []*ledger.Step // those that this pass has given ledger.StakeUnproven
+	starting []string       // tasks whose start a step waits for
+	wake     time.Time      // when the next pass is due, even if the store does not change
+	changed  bool           // the record has to be saved
+	newCause bool           // this pass has found the deploy's failure, so the task's log is still to be read
 }
 
 // decide makes one pass over a deploy, and returns nil if the deploy is over. It commits nothing itself.
 //
 // target caches the deploy's revision from pass to pass. refusals are the errors with which the store has rejected the writes of the
 // passes just before this one: see run.
-func decide(tx store.ReadTx, id string, target *store.Document[revision], heard *listener, news startNews, refusals []error) *pass {
-	rec := load(tx, id)
+func decide(tx store.ReadTx, id string, target *store.Document[ledger.Revision], heard *listener, news startNews, refusals []error) *pass {
+	rec := ledger.Load(tx, id)
 	if rec == nil || rec.State.Done() {
 		return nil
 	}
-	if tx.Document(revisions.ID(id)).GetMeta().GetVersion() != target.Version {
-		*target = revisions.Get(tx, id)
+	if tx.Document(ledger.Revisions.ID(id)).GetMeta().GetVersion() != target.Version {
+		*target = ledger.Revisions.Get(tx, id)
 	}
-	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]servicestatus.Status{}, startNews: news}
+	p := &pass{Record: rec, tx: &ledger.Collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]servicestatus.Status{}, startNews: news}
 	p.listener = heard
-	recordBefore := encode(rec)
+	recordBefore := ledger.Encode(rec)
 	hadCause := rec.Cause != nil
 	switch {
 	case p.State == project.RollingBack:
@@ -76,7 +77,7 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], heard 
 		p.pauseRegressed()
 		p.holdOldTasks()
 	}
-	p.changed = !bytes.Equal(encode(rec), recordBefore) || len(p.tx.changes) > 0
+	p.changed = !bytes.Equal(ledger.Encode(rec), recordBefore) || len(p.tx.Changes) > 0
 	p.newCause = !hadCause && rec.Cause != nil
 	return p
 }
@@ -147,20 +148,20 @@ func (p *pass) run(refusals []error) {
 
 // fallback returns the revision to which the deploy would be rolled back. It has all services, and a pass may ask for each of them, so it
 // is decoded once. Callers must not change it.
-func (p *pass) fallback() revision {
+func (p *pass) fallback() ledger.Revision {
 	if p.decodedFallback == nil {
-		p.decodedFallback = new(fallbacks.Get(p.tx, p.Stack).Value)
+		p.decodedFallback = new(ledger.Fallbacks.Get(p.tx, p.Stack).Value)
 	}
 	return *p.decodedFallback
 }
 
 func (p *pass) hasStep(state project.State) bool {
-	return slices.ContainsFunc(p.Steps, func(st *step) bool { return st.State == state })
+	return slices.ContainsFunc(p.Steps, func(st *ledger.Step) bool { return st.State == state })
 }
 
 // service returns a service of the stack, nil if there is none.
 func (p *pass) service(name string) *store.Service {
-	if svc := realService(p.tx, name); svc != nil && svc.Spec.Labels[api.StackLabel] == p.Stack {
+	if svc := ledger.RealService(p.tx, name); svc != nil && svc.Spec.Labels[api.StackLabel] == p.Stack {
 		return svc
 	}
 	return nil
@@ -188,7 +189,7 @@ func failureByOthers(format, service string) *failure {
 }
 
 // judgeStep updates the state of one step, and returns its failure if it has one.
-func (p *pass) judgeStep(st *step) *failure {
+func (p *pass) judgeStep(st *ledger.Step) *failure {
 	if st.Written.IsZero() {
 		return p.judgeWaitingStep(st)
 	}
@@ -208,14 +209,14 @@ func (p *pass) judgeStep(st *step) *failure {
 		return failureByOthers("service %s was removed during the deploy", st.Name)
 	}
 
-	facts := st.facts()
+	facts := factsOf(st)
 	facts.stake = p.stakeIn(st, svc, want)
-	if facts.stake == stakeUnproven {
+	if facts.stake == ledger.StakeUnproven {
 		p.unproven = append(p.unproven, st)
 	}
 
 	since := st.Written
-	if facts.stake != stakeOwn {
+	if facts.stake != ledger.StakeOwn {
 		// An unchanged service may have crashed for lack of what the deploy brings, so only crashes since the last progress count.
 		since = p.Progress
 	}
@@ -229,35 +230,35 @@ func (p *pass) judgeStep(st *step) *failure {
 	return verdict.failure
 }
 
-// facts returns those that are in the record.
-func (st *step) facts() stepFacts {
-	return stepFacts{service: st.Name, stake: st.stake(), wasFailing: st.wasFailing(), failureAction: swarm.FailureAction(st.FailureAction)}
+// factsOf returns those that are in the record.
+func factsOf(st *ledger.Step) stepFacts {
+	return stepFacts{service: st.Name, stake: st.Stake(), wasFailing: st.WasFailing(), failureAction: swarm.FailureAction(st.FailureAction)}
 }
 
 // judgeWaitingStep fails a step that has not begun if its service is no longer the one that the plan was made for.
-func (p *pass) judgeWaitingStep(st *step) *failure {
+func (p *pass) judgeWaitingStep(st *ledger.Step) *failure {
 	// This also finds a service of that name that somebody has created outside the stack.
-	svc := realService(p.tx, st.Name)
+	svc := ledger.RealService(p.tx, st.Name)
 	var have *swarm.ServiceSpec
 	if svc != nil {
 		have = svc.Spec
 	}
-	if st.Footing == nil && st.stake().isResponsible() {
+	if st.Footing == nil && st.Stake().IsResponsible() {
 		st.Footing = footingOf(p.tx, svc)
 	}
 	st.State = project.Waiting
-	if st.Action != "" && !p.stillAsPlanned(st, have) {
+	if st.Action != "" && !p.StillAsPlanned(st, have) {
 		return failureByOthers("service %s has changed since the plan was made", st.Name)
 	}
 	return nil
 }
 
-func (st *step) declinesRollback() bool {
+func stepDeclinesRollback(st *ledger.Step) bool {
 	return declinesRollback(swarm.FailureAction(st.FailureAction))
 }
 
 // observe reads the status of a step's service, and copies its progress into the step. Crashes before since do not count.
-func (p *pass) observe(st *step, svc *store.Service, since time.Time, needsProof bool) servicestatus.Status {
+func (p *pass) observe(st *ledger.Step, svc *store.Service, since time.Time, needsProof bool) servicestatus.Status {
 	status := servicestatus.Read(p.tx, svc, since, p.now)
 	if status.LockedOut > 0 && p.goesOnWithoutLockedOut(st, svc, status) {
 		status.ExcuseLockedOut()
@@ -300,36 +301,36 @@ func (p *pass) startSteps() {
 		p.Progress = p.now
 		p.wakeAt(p.now)
 		p.wakeService(st)
-		noteStopFirst(p.tx, p.target.Services[st.Name])
+		ledger.NoteStopFirst(p.tx, p.target.Services[st.Name])
 		if p.Options.Force {
-			force(p.tx, p.target.Services[st.Name])
+			ledger.ForceMembers(p.tx, p.target.Services[st.Name])
 		}
 		if svc := p.target.Services[st.Name]; st.Action != "" {
-			p.write(p.tx, st, svc)
-			p.logStep(st, svc.ID)
+			p.Write(p.tx, st, svc)
+			p.LogStep(st, svc.ID)
 		}
 	}
 }
 
 // awaited tells the user what a step waits for. It is empty if the step can start.
-func (p *pass) awaited(st *step) string {
+func (p *pass) awaited(st *ledger.Step) string {
 	for _, other := range p.Steps {
 		if !p.mayStartAfter(st, other) {
 			return strings.TrimSuffix("waits for "+other.Name+": "+st.After[other.Name], ": ")
 		}
 	}
-	if st.Phase > phaseMain && p.awaitsAnswers() {
+	if st.Phase > ledger.PhaseMain && p.awaitsAnswers() {
 		return "waits for the answers of the site"
 	}
 	return ""
 }
 
 // mayStartAfter reports whether the step other has come far enough for st to start.
-func (p *pass) mayStartAfter(st, other *step) bool {
+func (p *pass) mayStartAfter(st, other *ledger.Step) bool {
 	// The first phase also has the services that its hooks depend on. Later phases wait for the hooks, but not for those.
-	onlyServesHook := other.Phase == phaseBefore && hookOf(p.target.Services[other.Name].Spec) == ""
+	onlyServesHook := other.Phase == ledger.PhaseBefore && ledger.HookOf(p.target.Services[other.Name].Spec) == ""
 	if other.Phase < st.Phase && !onlyServesHook {
-		return other.State == project.Succeeded || other.failsAsBefore()
+		return other.State == project.Succeeded || failsAsBefore(other)
 	}
 
 	condition := st.After[other.Name]
@@ -337,20 +338,20 @@ func (p *pass) mayStartAfter(st, other *step) bool {
 	switch {
 	case condition == "":
 		return true
-	case condition == written:
+	case condition == ledger.WhenWritten:
 		return !other.Written.IsZero()
 	case condition != project.Completed && p.repairsMember(st):
 		return true
-	case other.failsAsBefore():
+	case failsAsBefore(other):
 		// New tasks that need the other service to work would fail, and take the place of tasks that may still serve.
-		return condition == project.Started || !st.stake().isResponsible()
+		return condition == project.Started || !st.Stake().IsResponsible()
 	case !observed || other.State == project.Failed:
 		return false
 	case status.Done && status.LockedOut > 0:
 		return true // The deploy goes on without those tasks.
 	case condition == project.Completed:
 		// A service that the deploy changes needs all of that work done. An unchanged one does not wait for a node that is missing.
-		restIsExcused := status.Excused > 0 && status.Done && !st.stake().isResponsible()
+		restIsExcused := status.Excused > 0 && status.Done && !st.Stake().IsResponsible()
 		return status.Completed >= status.Wanted || restIsExcused
 	}
 
@@ -379,7 +380,7 @@ func (p *pass) haveStarted(status servicestatus.Status, needed int) bool {
 func (p *pass) overdue() *failure {
 	unfinished := p.unfinishedSteps()
 	// What this pass writes is not in its view, so it could not be rolled back. The next pass looks at the deadline again.
-	if len(unfinished) == 0 || len(p.tx.changes) > 0 {
+	if len(unfinished) == 0 || len(p.tx.Changes) > 0 {
 		return nil
 	}
 	deadline, missed, limited := p.deadline(unfinished)
@@ -394,7 +395,7 @@ func (p *pass) overdue() *failure {
 	late := p.lateStep(unfinished)
 	late.Detail = p.whyLate(late)
 
-	cause := causef("%s: %s", missed, late.describeWait())
+	cause := causef("%s: %s", missed, describeWait(late))
 	if killed := p.status[late.Name].KilledAtStart; killed != nil {
 		cause.Message += "; before that, " + killed.Message
 	}
@@ -405,23 +406,23 @@ func (p *pass) overdue() *failure {
 		cause.Node = p.tx.Node(t.NodeID).GetHostname()
 	}
 	switch {
-	case late.wasFailing() && late.State == project.Running:
-		return failureAsBefore(late.Name, late.stake(), cause)
+	case late.WasFailing() && late.State == project.Running:
+		return failureAsBefore(late.Name, late.Stake(), cause)
 	case slices.Contains(p.unproven, late):
 		return p.failureForLackOfProof(late, cause)
-	case p.isStackDeploy() && p.Options.Timeout == 0:
+	case p.IsStackDeploy() && p.Options.Timeout == 0:
 		// Docker leaves the tasks of a stack deploy pending for as long as it takes.
 		return &failure{cause: cause, whyNoRollback: "the tasks of a stack deploy may wait for their nodes without limit"}
-	case !isResponsibleForAny(unfinished):
+	case !ledger.IsResponsibleForAny(unfinished):
 		return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name}
 	}
 	return &failure{cause: cause}
 }
 
 // lateStep is stepToBlame for the verdict. An unproven service that the deploy has not changed excuses no other.
-func (p *pass) lateStep(unfinished []*step) *step {
-	others := slices.DeleteFunc(slices.Clone(unfinished), func(st *step) bool {
-		return st.State == project.Waiting || st.wasFailing() || slices.Contains(p.unproven, st)
+func (p *pass) lateStep(unfinished []*ledger.Step) *ledger.Step {
+	others := slices.DeleteFunc(slices.Clone(unfinished), func(st *ledger.Step) bool {
+		return st.State == project.Waiting || st.WasFailing() || slices.Contains(p.unproven, st)
 	})
 	if len(others) > 0 {
 		return stepToBlame(others)
@@ -430,13 +431,13 @@ func (p *pass) lateStep(unfinished []*step) *step {
 }
 
 // stepToBlame returns the unfinished step that a missed deadline is put down to. One that was failing before excuses no other.
-func stepToBlame(unfinished []*step) *step {
-	var wasFailing *step
+func stepToBlame(unfinished []*ledger.Step) *ledger.Step {
+	var wasFailing *ledger.Step
 	for _, st := range unfinished {
 		if st.State == project.Waiting {
 			continue
 		}
-		if !st.wasFailing() {
+		if !st.WasFailing() {
 			return st
 		}
 		wasFailing = st
@@ -445,7 +446,7 @@ func stepToBlame(unfinished []*step) *step {
 }
 
 // unfinishedSteps returns the steps that the deploy, or its rollback, still waits for.
-func (p *pass) unfinishedSteps() (unfinished []*step) {
+func (p *pass) unfinishedSteps() (unfinished []*ledger.Step) {
 	for _, st := range p.Steps {
 		underWay := st.State == p.State
 		toCome := st.State == project.Waiting && p.State == project.Running
@@ -457,7 +458,7 @@ func (p *pass) unfinishedSteps() (unfinished []*step) {
 }
 
 // deadline returns when the unfinished steps are late, and how to tell the user so. limited is false while they may take any time.
-func (p *pass) deadline(unfinished []*step) (deadline time.Time, missed string, limited bool) {
+func (p *pass) deadline(unfinished []*ledger.Step) (deadline time.Time, missed string, limited bool) {
 	// The user's timeout also ends a job or a canary. It does not apply to the rollback, which would have no time left.
 	if timeout := p.Options.Timeout; timeout > 0 && p.State == project.Running {
 		return p.Started.Add(timeout), fmt.Sprint("timed out after ", timeout), true
@@ -471,7 +472,7 @@ func (p *pass) deadline(unfinished []*step) (deadline time.Time, missed string, 
 }
 
 // longestPause is the longest allowedPause of the steps. limited is false if one of them may take any time.
-func (p *pass) longestPause(steps []*step) (longest time.Duration, limited bool) {
+func (p *pass) longestPause(steps []*ledger.Step) (longest time.Duration, limited bool) {
 	for _, st := range steps {
 		if st.Patient {
 			return 0, false

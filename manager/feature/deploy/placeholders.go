@@ -9,35 +9,18 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/revisionnote"
 )
-
-// This file gives the new services that wait for their turn a name and an address: see package placeholder. To plans, revisions and
-// verdicts such a service does not exist yet.
-//
-// A placeholder outlasts a deploy that fails without a rollback or is superseded, and the next deploy takes it over. A proxy that has
-// started meanwhile may never resolve the name again, so the address must not change.
-
-// realService returns the service of a name, nil if there is none or only its placeholder.
-func realService(tx store.ReadTx, name string) *store.Service {
-	if svc := tx.ServiceByName(name); svc != nil && !placeholder.Is(svc.Spec) {
-		return svc
-	}
-	return nil
-}
-
-func placeholdersOf(tx store.ReadTx, stack string) []*store.Service {
-	return slices.DeleteFunc(servicesOf(tx, stack), func(svc *store.Service) bool { return !placeholder.Is(svc.Spec) })
-}
 
 // setPlaceholdersAside takes the stack's placeholders out of the plan's copy of the cluster, and notes their ids.
 func (p *planner) setPlaceholdersAside(ctx context.Context) error {
 	p.placeholderIDs = map[string]string{}
 	_, err := p.cluster.Update(ctx, func(tx store.WriteTx) error {
-		for _, svc := range placeholdersOf(tx, p.stack) {
+		for _, svc := range ledger.PlaceholdersOf(tx, p.stack) {
 			p.placeholderIDs[svc.Name] = svc.Id
-			remove(tx, svc)
+			ledger.RemoveService(tx, svc)
 		}
 		return nil
 	})
@@ -50,7 +33,7 @@ func (p *planner) newServiceID(tx store.ReadTx, spec *swarm.ServiceSpec) string 
 		return id
 	}
 	// Placement takes services in the order of their ids: a random one would make two plans differ.
-	return api.TaskID(tx.Cluster().GetId(), stacks.Get(tx, p.stack).Version, spec.Name, 0)
+	return api.TaskID(tx.Cluster().GetId(), ledger.Stacks.Get(tx, p.stack).Version, spec.Name, 0)
 }
 
 // dropUnwantedPlaceholders removes those of earlier deploys that this one does not take over.
@@ -58,15 +41,15 @@ func (p *planner) dropUnwantedPlaceholders(tx store.WriteTx) {
 	if p.intent == project.IntentVariables {
 		return // A change of variables does not say which services the stack should have.
 	}
-	for _, svc := range placeholdersOf(tx, p.stack) {
+	for _, svc := range ledger.PlaceholdersOf(tx, p.stack) {
 		if p.target.Services[svc.Name].ID != svc.Id {
-			remove(tx, svc)
+			ledger.RemoveService(tx, svc)
 		}
 	}
 }
 
 // writePlaceholder is for a step that has to wait.
-func (p *pass) writePlaceholder(st *step) {
+func (p *pass) writePlaceholder(st *ledger.Step) {
 	want := p.target.Services[st.Name]
 	if st.Action != project.Create || st.Placeholder || store.IsJob(want.Spec) || p.tx.ServiceByName(st.Name) != nil {
 		return
@@ -77,7 +60,7 @@ func (p *pass) writePlaceholder(st *step) {
 	if len(spec.TaskTemplate.Networks) == 0 {
 		return
 	}
-	rec := put(p.tx, nil, service{ID: want.ID, Spec: spec}, p.reviseInTurn(p.tx, nil, spec), nil)
+	rec := ledger.PutService(p.tx, nil, ledger.Service{ID: want.ID, Spec: spec}, p.ReviseInTurn(p.tx, nil, spec), nil)
 	rec.Author = p.Author
 	rec.Note = revisionnote.PlaceholderPrefix + p.ID
 }
@@ -122,22 +105,11 @@ func resolvableNames(tx store.ReadTx, network string) map[string]bool {
 	return names
 }
 
-// takeOverPlaceholder has the record of a new service replace its placeholder, if it has one.
-func takeOverPlaceholder(tx store.WriteTx, spec *swarm.ServiceSpec, rec *api.ServiceRecord) {
-	held := tx.ServiceByName(spec.Name)
-	if held == nil || !placeholder.Is(held.Spec) || held.Spec.Labels[api.StackLabel] != spec.Labels[api.StackLabel] {
-		return
-	}
-	tx.Add(expectService(held))
-	rec.Id = held.Id
-	rec.ForgetPrevious = true
-}
-
 // undoPlaceholders removes those that this deploy has written, and whose turn has not come.
 func (p *pass) undoPlaceholders() {
-	for _, svc := range placeholdersOf(p.tx, p.Stack) {
-		if st := p.step(svc.Name); st != nil && st.Placeholder {
-			remove(p.tx, svc)
+	for _, svc := range ledger.PlaceholdersOf(p.tx, p.Stack) {
+		if st := p.Step(svc.Name); st != nil && st.Placeholder {
+			ledger.RemoveService(p.tx, svc)
 		}
 	}
 }

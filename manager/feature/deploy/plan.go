@@ -18,6 +18,7 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/control"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/headroom"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -38,17 +39,17 @@ type request struct {
 	intent   project.Intent
 	stack    string
 	author   api.Author
-	verified []string      // images
-	earlier  *revision     // of a rollback
-	settings stackSettings // that the rollback leaves
+	verified []string             // images
+	earlier  *ledger.Revision     // of a rollback
+	settings ledger.StackSettings // that the rollback leaves
 
 	review project.Review
 	// knowsGate is false for a caller of the API that has sent no review, and so has no flag to allow anything.
 	knowsGate bool
 
-	claimedBy string          // see project.ClaimHeader
-	returnsTo returnPoint     // of a rollback
-	change    *variableChange // that the deploy rolls out
+	claimedBy string             // see project.ClaimHeader
+	returnsTo ledger.ReturnPoint // of a rollback
+	change    *variableChange    // that the deploy rolls out
 }
 
 // planner makes one plan, on a copy of the cluster.
@@ -61,19 +62,19 @@ type planner struct {
 	plan           project.Plan
 	states         []stateNotice
 	hidden         *redact.Values // in notices; nil until runParts has ended
-	rec            *record
-	before, target revision
+	rec            *ledger.Record
+	before, target ledger.Revision
 	prepare        []*api.Change // of networks, secrets and configs
 	fields         map[string][]project.Field
-	relabelled     map[string]service // as they were sent, if only the deployer's label differs
-	placeholderIDs map[string]string  // by name
+	relabelled     map[string]ledger.Service // as they were sent, if only the deployer's label differs
+	placeholderIDs map[string]string         // by name
 
 	isPreview bool
 	facts     Facts          // for the gate
 	risks     []project.Risk // that it has found
 
 	paths volumes.ProjectPaths // with the binds of the request
-	past  []revision           // see pastRevisions; only for a request with binds
+	past  []ledger.Revision    // see pastRevisions; only for a request with binds
 
 	// knownFiles is what files returns, kept up to date while binds are planned: to read it decodes all secrets of the cluster.
 	// The secrets that this plan creates have no id here.
@@ -99,19 +100,12 @@ type recorder struct {
 
 func (r *recorder) Update(_ context.Context, f func(store.WriteTx) error) (_ uint64, err error) {
 	undecodable := r.View(func(tx store.ReadTx) {
-		w := &collector{ReadTx: tx}
+		w := &ledger.Collector{ReadTx: tx}
 		err = f(w)
-		r.changes = w.changes
+		r.changes = w.Changes
 	})
 	return 0, cmp.Or(undecodable, err)
 }
-
-type collector struct {
-	store.ReadTx
-	changes []*api.Change
-}
-
-func (c *collector) Add(changes ...*api.Change) { c.changes = append(c.changes, changes...) }
 
 // alone is the group of managers of a copy, which is always current.
 type alone struct{ control.Managers }
@@ -174,13 +168,13 @@ func (p *planner) view(f func(store.ReadTx)) {
 func (p *planner) run(ctx context.Context) error {
 	req := p.request
 	p.view(func(tx store.ReadTx) {
-		p.before = capture(tx, req.stack)
+		p.before = ledger.Capture(tx, req.stack)
 		_, p.isPreview = previewstate.Get(tx, req.stack)
 	})
 	if req.Checked != "" && req.Checked != checked(p.before, req) {
 		return errChanged(req.stack)
 	}
-	p.rec = &record{Deploy: project.Deploy{Stack: req.stack, Source: project.FromProject, Author: req.author.String()}, Options: req.Options}
+	p.rec = &ledger.Record{Deploy: project.Deploy{Stack: req.stack, Source: project.FromProject, Author: req.author.String()}, Options: req.Options}
 	p.rec.ClaimedBy = req.claimedBy
 	p.rec.SupersedeAsked = req.Supersede && req.intent != project.IntentStackDeploy
 	if req.intent == project.IntentRollback {
@@ -238,7 +232,7 @@ func errChanged(stack string) error {
 // digest covers what the plan shows and what it does not: whole specs, and contents. With the cluster's key in it, a digest in a log of a
 // build does not help to guess a secret.
 func (p *planner) digest(tx store.ReadTx) string {
-	return digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, createdEmpty(p.plan.Volumes), p.target.objects(), p.Networks, p.Secrets, p.Configs)
+	return ledger.Digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, createdEmpty(p.plan.Volumes), p.target.Objects(), p.Networks, p.Secrets, p.Configs)
 }
 
 // planTasks writes the services to the copy in the order of the deploy, and notes what becomes of their tasks.
@@ -283,7 +277,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 			tasks, nodes := forecast.Compare(tx, before[st.Name], after)
 			p.noteGrowth(tx, ids[st.Name], before[st.Name], after)
 			p.plan.Changes = append(p.plan.Changes, project.Change{
-				Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].Pace.LargestBatch,
+				Kind: ledger.KindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].Pace.LargestBatch,
 				StopFirst:    p.cluster.StopFirst[ids[st.Name]],
 				AlreadyUnfit: forecast.AlreadyUnfit(tx, before[st.Name], after),
 			})
@@ -296,7 +290,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 			}
 		}
 	})
-	for _, name := range keys(p.cluster.Preempted) {
+	for _, name := range ledger.SortedKeys(p.cluster.Preempted) {
 		which := "service " + name
 		if p.Checked != "" && ids[name] == "" {
 			which = "another stack"
@@ -318,7 +312,7 @@ func stopsEarly(tasks []project.TaskChange, slots int) bool {
 	return isStuck && reached < slots
 }
 
-func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]string) error {
+func (p *planner) simulate(ctx context.Context, wave []*ledger.Step, ids map[string]string) error {
 	var changed []string
 	for _, st := range wave {
 		if st.Action == "" {
@@ -329,12 +323,12 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 			svc.Spec = p.withoutCanary(svc)
 		}
 		_, err := p.cluster.Update(ctx, func(tx store.WriteTx) error {
-			force(tx, svc) // the plan lists all that will happen in the end, and is the same with --force
-			p.rec.write(tx, st, svc)
+			ledger.ForceMembers(tx, svc) // the plan lists all that will happen in the end, and is the same with --force
+			p.rec.Write(tx, st, svc)
 			return nil
 		})
 		if err != nil {
-			return about(kindService, st.Name, err)
+			return about(ledger.KindService, st.Name, err)
 		}
 		changed = append(changed, ids[st.Name])
 	}
@@ -345,12 +339,12 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 }
 
 // withoutCanary replaces a canary or blue/green update by a rolling one that needs room in the same way: the copy has no traffic to judge by.
-func (p *planner) withoutCanary(svc service) *swarm.ServiceSpec {
+func (p *planner) withoutCanary(svc ledger.Service) *swarm.ServiceSpec {
 	settings, _ := rollout.Parse(svc.Spec.Labels) // control has checked them
 	if settings == nil || p.intent == project.IntentRollback {
 		return svc.Spec
 	}
-	spec := clone(svc.Spec)
+	spec := ledger.Clone(svc.Spec)
 	spec.Labels[rollout.LabelCanary], spec.Labels[rollout.LabelBlueGreen] = "off", "off"
 	p.view(func(tx store.ReadTx) {
 		last := canarystate.State{Target: slices.Max(settings.Steps)}

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store/storetest"
 )
 
@@ -120,7 +121,7 @@ func TestAnImageOfAnotherPlatform(t *testing.T) {
 				for id, arch := range map[string]string{"n0": "x86_64", "n1": "x86_64", "n2": "x86_64", "n3": "riscv64"} {
 					storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
 						Id: id, Hostname: id, Role: api.RoleWorker, Availability: "active", RpcAddr: id, FeatureLevel: api.FeatureLevel,
-						DescriptionJson: encode(swarm.NodeDescription{Platform: swarm.Platform{OS: "linux", Architecture: arch}}),
+						DescriptionJson: ledger.Encode(swarm.NodeDescription{Platform: swarm.Platform{OS: "linux", Architecture: arch}}),
 					}}})
 				}
 				notOnRISCV := placed(`"Constraints":["node.id!=n3"]`)

@@ -8,6 +8,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/project"
 	"skein/manager/feature/data/backups"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -20,7 +21,7 @@ const kindBackups = "backups"
 func (p *planner) planBackups(ctx context.Context) error {
 	_, err := p.cluster.Update(ctx, func(tx store.WriteTx) error {
 		var changes []*api.Change
-		for _, name := range keys(p.before.Services) {
+		for _, name := range ledger.SortedKeys(p.before.Services) {
 			changes = append(changes, volumes.ForgetReplacedSettings(tx, p.before.Services[name].Spec.Labels)...)
 		}
 		if p.isGated() {
@@ -64,7 +65,7 @@ func (p *planner) planStackBackups(tx store.ReadTx) ([]*api.Change, error) {
 	if maps.Equal(have, want) {
 		return nil, nil
 	}
-	for _, key := range keys(have, want) {
+	for _, key := range ledger.SortedKeys(have, want) {
 		if have[key] != want[key] {
 			shown.Fields = append(shown.Fields, project.Field{Path: key, Old: have[key], New: want[key]})
 		}

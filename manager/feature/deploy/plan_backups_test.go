@@ -6,6 +6,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/project"
 	"skein/manager/feature/data/backups"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -24,12 +25,12 @@ func TestTheBackupsOfAStackEndOnlyWithOff(t *testing.T) {
 
 		file.Backup = backup.Settings{"to": "t"}
 		if plan := c.plan(file); len(plan.Changes) != 1 || plan.Changes[0].Kind != kindBackups {
-			c.Errorf("want no change but that of the backups, got %s", encode(plan))
+			c.Errorf("want no change but that of the backups, got %s", ledger.Encode(plan))
 		}
 		expectTarget("a plan", "")
 		c.deploy(file, project.Succeeded)
 		if plan := c.plan(file); len(plan.Changes) != 0 {
-			c.Errorf("want an empty plan, got %s", encode(plan))
+			c.Errorf("want an empty plan, got %s", ledger.Encode(plan))
 		}
 		for _, step := range []string{"deploy web:b", "deploy web:sick", "stack-to 1", "docker web:c"} {
 			c.playWithPolicies(step)

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/mount"
-	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -30,7 +30,7 @@ func (p *planner) planBinds(ctx context.Context) error {
 	if err := checkBinds(p.Binds); err != nil {
 		return err
 	}
-	p.Services, p.facts.OfProject = clone(p.Services), map[string]bool{}
+	p.Services, p.facts.OfProject = ledger.Clone(p.Services), map[string]bool{}
 	if err := p.settlePaths(); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	if !b.IsDecided() && (seeded || p.mayBeginSeeds(b)) {
 		return p.planSeeds(ctx, b, former)
 	}
-	if !isPath(b.Source) {
+	if !ledger.IsPath(b.Source) {
 		return nil // It is the volume of a preview that has had no seeds so far.
 	}
 	var taken bool
@@ -127,7 +127,7 @@ func isFolderForFile(tx store.ReadTx, b project.Bind, hostPath string) bool {
 		return t.Desired <= api.TaskRunning && t.NodeID != "" && catalog.On(hostPath, t.NodeID) == nil
 	}
 	return !slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
-		return slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(hostPath)) && slices.ContainsFunc(tx.TasksByService(svc.Id), isUnreported)
+		return slices.ContainsFunc(ledger.BindsOf(svc.Spec), ledger.SourceIs(hostPath)) && slices.ContainsFunc(tx.TasksByService(svc.Id), isUnreported)
 	})
 }
 
@@ -143,13 +143,13 @@ func (p *planner) omitFoldersForFiles(tx store.ReadTx) {
 // staysUploaded reports whether the stack has files in the place of a bind, and is to keep it so.
 func staysUploaded(b project.Bind, carried map[string]file) bool {
 	isOfBind := func(name string) bool { return carried[name].bind == b.Path }
-	return b.Outcome() != project.BindLeftToNode && slices.ContainsFunc(keys(carried), isOfBind)
+	return b.Outcome() != project.BindLeftToNode && slices.ContainsFunc(ledger.SortedKeys(carried), isOfBind)
 }
 
 // mayWrite reports whether a service of the project binds a path without :ro.
 func mayWrite(services []project.Service, b project.Bind) bool {
-	writable := func(m mount.Mount) bool { return sourceIs(b.Source)(m) && !m.ReadOnly }
-	return slices.ContainsFunc(services, func(s project.Service) bool { return slices.ContainsFunc(bindsOf(&s.Spec), writable) })
+	writable := func(m mount.Mount) bool { return ledger.SourceIs(b.Source)(m) && !m.ReadOnly }
+	return slices.ContainsFunc(services, func(s project.Service) bool { return slices.ContainsFunc(ledger.BindsOf(&s.Spec), writable) })
 }
 
 // bindSetting is the key of a Compose file that decides about a bind.
@@ -175,22 +175,11 @@ func (p *planner) nameSinglePaths() {
 	}
 }
 
-func isBind(m mount.Mount) bool { return m.Type == mount.TypeBind || m.Type == project.MountFiles }
-
-func bindsOf(spec *swarm.ServiceSpec) []mount.Mount {
-	if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(spec.TaskTemplate.ContainerSpec.Mounts), func(m mount.Mount) bool { return !isBind(m) })
-}
-
-func sourceIs(source string) func(mount.Mount) bool {
-	return func(m mount.Mount) bool { return isBind(m) && path.Clean(m.Source) == source }
-}
-
 // boundBefore reports whether a service binds a path of the nodes, or whether a task may have written to it.
 func boundBefore(tx store.ReadTx, hostPath string) bool {
-	binds := func(svc *store.Service) bool { return slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(hostPath)) }
+	binds := func(svc *store.Service) bool {
+		return slices.ContainsFunc(ledger.BindsOf(svc.Spec), ledger.SourceIs(hostPath))
+	}
 	return slices.ContainsFunc(tx.Services(), binds) || writtenBefore(tx, hostPath)
 }
 
@@ -206,7 +195,7 @@ func writesAround(hostPath string) func(mount.Mount) bool {
 func writtenBefore(tx store.ReadTx, hostPath string) bool {
 	writes := writesAround(hostPath)
 	for _, svc := range tx.Services() {
-		if slices.ContainsFunc(bindsOf(svc.Spec), writes) {
+		if slices.ContainsFunc(ledger.BindsOf(svc.Spec), writes) {
 			return true
 		}
 	}
@@ -215,9 +204,9 @@ func writtenBefore(tx store.ReadTx, hostPath string) bool {
 			return true
 		}
 	}
-	for _, doc := range revisions.List(tx, "") {
+	for _, doc := range ledger.Revisions.List(tx, "") {
 		for _, svc := range doc.Value.Services {
-			if slices.ContainsFunc(bindsOf(svc.Spec), writes) {
+			if slices.ContainsFunc(ledger.BindsOf(svc.Spec), writes) {
 				return true
 			}
 		}

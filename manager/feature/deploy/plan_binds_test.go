@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
@@ -91,7 +92,7 @@ func TestFilesTravel(t *testing.T) {
 		second := version("web", "2")
 		plan := c.plan(second)
 		if len(plan.Changes) != 2 || plan.Changes[0].Name != "./conf/a" || len(plan.Changes[1].Fields) != 1 || len(plan.Warnings) > 0 {
-			c.Fatalf("plan: %s", encode(plan))
+			c.Fatalf("plan: %s", ledger.Encode(plan))
 		}
 		second.Plan = plan.Digest
 		c.deploy(second, project.Succeeded, "Updating file ./conf/a")
@@ -101,11 +102,11 @@ func TestFilesTravel(t *testing.T) {
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded, "Updating file ./conf/a")
 		has("1")
 
-		for i := range keptRevisions + 3 {
+		for i := range ledger.KeptRevisions + 3 {
 			c.deploy(version("web", fmt.Sprint("v", i)), project.Succeeded)
 		}
 		c.store.View(func(tx store.ReadTx) {
-			if n := len(tx.Dependencies(store.KindSecret)); n != keptRevisions+2 {
+			if n := len(tx.Dependencies(store.KindSecret)); n != ledger.KeptRevisions+2 {
 				c.Errorf("%d secrets, want one for each kept revision, and the two that never changed", n)
 			}
 		})
@@ -170,13 +171,13 @@ func TestBindsInDoubt(t *testing.T) {
 		p := bound(app("web", "web", binds("/p/www:/www", "/p/data:/data")), project.Bind{Path: "./www", Source: "/p/www", Why: "it may be data"}, found("/p/data"))
 		isOfDoubt := func(text string) bool { return strings.HasPrefix(text, "./www: not uploaded, since it may be data") }
 		if plan := c.plan(p); !slices.ContainsFunc(plan.Warnings, isOfDoubt) {
-			t.Errorf("without samples, a new bind gets no warning: %s", encode(plan))
+			t.Errorf("without samples, a new bind gets no warning: %s", ledger.Encode(plan))
 		}
 		p.Binds[0].Decided = project.BindNode
 		c.deploy(p, project.Succeeded, "./data: treated as data")
 		p.Binds[0].Decided = ""
 		if plan := c.plan(p); slices.ContainsFunc(plan.Warnings, isOfDoubt) {
-			t.Errorf("a deployed bind gets a warning: %s", encode(plan))
+			t.Errorf("a deployed bind gets a warning: %s", ledger.Encode(plan))
 		}
 
 		ungranted := bound(app("web", "web", binds("/p/www:/www:ro")), found("/p/www", "a", "1"))
@@ -225,7 +226,7 @@ func TestAFileReplacesAFolderThatIsKnownToBeEmpty(t *testing.T) {
 				plan := c.plan(bound(app("web", "v1", binds(local+":/c")), found(local, test.inFolder, "text")))
 				uploaded := slices.ContainsFunc(plan.Changes, func(ch project.Change) bool { return ch.Kind == project.KindFile })
 				if uploaded != test.uploaded || uploaded && len(plan.Volumes) > 0 {
-					t.Errorf("plan: %s", encode(plan))
+					t.Errorf("plan: %s", ledger.Encode(plan))
 				}
 			})
 		})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 var globalMode = with(`"Mode":{"Global":{}}`)
@@ -53,7 +54,7 @@ func TestGlobalConstraintsThatMatchNoNode(t *testing.T) {
 					return n.Severity == project.Warns && !n.Refuses && strings.Contains(n.Text, "no node matches")
 				})
 				if refuses := plan.Refusal() != nil; refuses != tt.refuses || warns != tt.warns || !plan.Fits() {
-					c.Fatalf("got %s", encode(plan))
+					c.Fatalf("got %s", ledger.Encode(plan))
 				}
 
 				if tt.refuses {

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/network"
@@ -14,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/versions"
@@ -33,13 +32,8 @@ func (p *planner) keep(ctx context.Context) error {
 	return err
 }
 
-// protected reports whether the user of a deploy may not change the content of a secret or config.
-func protected(o project.Options, id string) bool {
-	return slices.Contains(strings.Fields(o.Protected), id)
-}
-
 func (p *planner) setContent(ctx context.Context, id string, f func(store.WriteTx) error) error {
-	if protected(p.Options, id) {
+	if ledger.Protected(p.Options, id) {
 		return errkind.Denied("%s may not change its content: a service uses it that is outside the user's stacks or grants", p.author)
 	}
 	return p.write(ctx, f)
@@ -55,7 +49,7 @@ func (p *planner) write(ctx context.Context, f func(store.WriteTx) error) error 
 
 func (p *planner) note(kind, name, action string, fields []project.Field) {
 	p.plan.Changes = append(p.plan.Changes, project.Change{Kind: kind, Name: name, Action: action, Fields: fields})
-	p.rec.logRoutine("%s %s %s", verbs[action], kind, name)
+	p.rec.LogRoutine("%s %s %s", ledger.ActionVerbs[action], kind, name)
 }
 
 func (p *planner) foreign(kind, name string) error {
@@ -68,19 +62,19 @@ func (p *planner) planNetworks(ctx context.Context) error {
 		p.view(func(tx store.ReadTx) { have = tx.NetworkByName(want.Name) })
 		switch {
 		case have == nil:
-			created, err := p.control.CreateNetwork(ctx, &api.CreateRequest{SpecJson: encode(want)})
+			created, err := p.control.CreateNetwork(ctx, &api.CreateRequest{SpecJson: ledger.Encode(want)})
 			if err == nil {
 				err = p.keep(ctx)
 			}
 			if err != nil {
-				return about(kindNetwork, want.Name, err)
+				return about(ledger.KindNetwork, want.Name, err)
 			}
 			p.warn(created.Warnings...)
-			p.note(kindNetwork, want.Name, project.Create, nil)
+			p.note(ledger.KindNetwork, want.Name, project.Create, nil)
 		case have.Labels[api.StackLabel] != p.stack:
-			return p.foreign(kindNetwork, want.Name)
+			return p.foreign(ledger.KindNetwork, want.Name)
 		default:
-			for _, f := range fields(settings(requestOf(have)), settings(want)) {
+			for _, f := range ledger.ChangedFields(settings(ledger.RequestOf(have)), settings(want)) {
 				p.warn(fmt.Sprintf("network %s keeps its %s: a network cannot be changed; give the new one another name", want.Name, f.Path))
 			}
 		}
@@ -122,7 +116,7 @@ func (p *planner) findData(kind, name string) (found *store.Dependency) {
 func (p *planner) planContent(ctx context.Context, kind string, want swarm.SecretSpec) error {
 	have := p.findData(kind, want.Name)
 	if have == nil {
-		if _, err := p.control.CreateDependency(ctx, &api.DependencyRequest{Kind: kind, SpecJson: encode(want)}); err != nil {
+		if _, err := p.control.CreateDependency(ctx, &api.DependencyRequest{Kind: kind, SpecJson: ledger.Encode(want)}); err != nil {
 			return err
 		}
 		p.note(kind, want.Name, project.Create, nil)
@@ -134,9 +128,9 @@ func (p *planner) planContent(ctx context.Context, kind string, want swarm.Secre
 		return p.foreign(kind, want.Name)
 	}
 	want.Data = nil
-	changed := fields(specOf(have), want)
+	changed := ledger.ChangedFields(ledger.SpecOf(have), want)
 	if changed != nil {
-		if _, err := p.control.UpdateDependency(ctx, &api.DependencyRequest{Kind: kind, Ref: have.Id, Version: have.Meta.GetVersion(), SpecJson: encode(want)}); err != nil {
+		if _, err := p.control.UpdateDependency(ctx, &api.DependencyRequest{Kind: kind, Ref: have.Id, Version: have.Meta.GetVersion(), SpecJson: ledger.Encode(want)}); err != nil {
 			return err
 		}
 		if err := p.keep(ctx); err != nil {
@@ -150,7 +144,7 @@ func (p *planner) planContent(ctx context.Context, kind string, want swarm.Secre
 				putVersion = versions.Put
 			}
 			version, err := putVersion(tx, have.Id, content, p.rec.Author, time.Now())
-			changed = append(changed, fields(own, data{kind, own.Name, version})...)
+			changed = append(changed, ledger.ChangedFields(own, ledger.Data{Kind: kind, Name: own.Name, Version: version})...)
 			return err
 		})
 		if err != nil {
@@ -171,14 +165,14 @@ func (p *planner) planVersions(ctx context.Context) error {
 	}
 	maps.Copy(inForce, p.before.Data)
 
-	for _, id := range keys(p.earlier.Data) {
+	for _, id := range ledger.SortedKeys(p.earlier.Data) {
 		switch want, have := p.earlier.Data[id], inForce[id]; {
 		case have == want:
 		case have.Name != "":
 			if err := p.setContent(ctx, id, func(tx store.WriteTx) error { return versions.Return(tx, id, want.Version) }); err != nil {
 				return about(want.Kind, want.Name, err)
 			}
-			p.note(want.Kind, want.Name, project.Update, fields(have, want))
+			p.note(want.Kind, want.Name, project.Update, ledger.ChangedFields(have, want))
 			// Package revise cannot see this for a secret that is reloaded in place, since no spec names its version.
 			if want.Kind == store.KindSecret && want.Version < have.Version {
 				p.warn(revise.EarlierSecretWarning(want.Name, want.Version, have.Version))

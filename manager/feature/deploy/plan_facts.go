@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/feature/data/backups"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -46,8 +47,8 @@ func (p *planner) uploadsInPlaceOf(data volumes.Written) bool {
 // noteServing must run before planTasks, while the copy has the tasks that run.
 func (p *planner) noteServing(context.Context) error {
 	p.view(func(tx store.ReadTx) {
-		for _, svc := range servicesOf(tx, p.stack) {
-			if len(route.LenientOf(svc.Spec.Labels)) > 0 && slices.ContainsFunc(tx.TasksByService(svc.Id), keepsRunning) {
+		for _, svc := range ledger.ServicesOf(tx, p.stack) {
+			if len(route.LenientOf(svc.Spec.Labels)) > 0 && slices.ContainsFunc(tx.TasksByService(svc.Id), ledger.KeepsRunning) {
 				p.facts.ServesRoutes = true
 				return
 			}

@@ -17,6 +17,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -40,7 +41,7 @@ func (p *planner) files() (all map[string]file) {
 func storedFiles(tx store.ReadTx, stack string) map[string]file {
 	all := map[string]file{}
 	for _, d := range tx.Dependencies(store.KindSecret) {
-		labels := specOf(d).Labels
+		labels := ledger.SpecOf(d).Labels
 		if labels[api.StackLabel] == stack && labels[project.LabelFile] != "" {
 			all[d.Name] = file{d.Id, labels[project.LabelBind], labels[project.LabelFile], d.Data}
 		}
@@ -49,20 +50,13 @@ func storedFiles(tx store.ReadTx, stack string) map[string]file {
 }
 
 // filesAmong returns those of a stack's files that the services of the revision have.
-func (r revision) filesAmong(all map[string]file) map[string]file {
+func filesAmong(r ledger.Revision, all map[string]file) map[string]file {
 	used := map[string]bool{}
-	r.markData(used)
+	r.MarkData(used)
 
 	own := maps.Clone(all)
 	maps.DeleteFunc(own, func(_ string, f file) bool { return !used[f.id] })
 	return own
-}
-
-// markData adds the ids of the secrets and configs of the services to a set.
-func (r revision) markData(used map[string]bool) {
-	for _, svc := range r.Services {
-		eachData(svc.Spec, func(_, _ string, id *string) { used[*id] = true })
-	}
 }
 
 // carry gives the services the files of a bind in its place, as secrets or as an image.
@@ -77,8 +71,8 @@ func (p *planner) carry(ctx context.Context, b project.Bind) error {
 	}
 	for _, s := range p.Services {
 		c := s.Spec.TaskTemplate.ContainerSpec
-		for _, m := range bindsOf(&s.Spec) {
-			if sourceIs(b.Source)(m) {
+		for _, m := range ledger.BindsOf(&s.Spec) {
+			if ledger.SourceIs(b.Source)(m) {
 				replaceBind(c, path.Clean(m.Target), b.Files, names)
 			}
 		}
@@ -104,14 +98,14 @@ func (p *planner) storeFile(ctx context.Context, f file) (string, error) {
 	if len(f.content) == 0 || string(f.content) == emptyTemplate {
 		spec.Data, spec.Templating = fmt.Appendf(nil, "{{%q}}", f.content), &swarm.Driver{Name: "golang"}
 	}
-	for _, secret := range keys(p.knownFiles) {
+	for _, secret := range ledger.SortedKeys(p.knownFiles) {
 		old := p.knownFiles[secret]
 		if old.bind == f.bind && old.path == f.path && bytes.Equal(old.content, spec.Data) {
 			return secret, nil
 		}
 	}
 	p.view(func(tx store.ReadTx) { // with the cluster's key in it, a name does not help to guess the content
-		sum := digest(tx.Cluster().GetCaKeyPem(), p.stack, f.bind, f.path, f.content)
+		sum := ledger.Digest(tx.Cluster().GetCaKeyPem(), p.stack, f.bind, f.path, f.content)
 		spec.Name = fmt.Sprintf("%.47s-%.16s", notInNames.ReplaceAllString(p.stack+"_"+path.Base(f.path), "-"), sum)
 	})
 	spec.Labels = map[string]string{api.StackLabel: p.stack, project.LabelBind: f.bind, project.LabelFile: f.path}
@@ -122,7 +116,7 @@ func (p *planner) storeFile(ctx context.Context, f file) (string, error) {
 	if p.findData(store.KindSecret, spec.Name) != nil { // somebody has updated it by hand
 		return spec.Name, p.planContent(ctx, store.KindSecret, spec)
 	}
-	if _, err := p.control.CreateDependency(ctx, &api.DependencyRequest{Kind: store.KindSecret, SpecJson: encode(spec)}); err != nil {
+	if _, err := p.control.CreateDependency(ctx, &api.DependencyRequest{Kind: store.KindSecret, SpecJson: ledger.Encode(spec)}); err != nil {
 		return "", err
 	}
 	return spec.Name, p.keep(ctx)
@@ -157,20 +151,20 @@ func replaceBind(c *swarm.ContainerSpec, target string, files []project.File, na
 // planFiles lists the files that change, and removes the contents that nothing needs any more.
 func (p *planner) planFiles(ctx context.Context) error {
 	all := p.files()
-	before, after := p.before.filesAmong(all), p.target.filesAmong(all)
-	packedBinds := p.before.packedPaths()
-	maps.Copy(packedBinds, p.target.packedPaths())
+	before, after := filesAmong(p.before, all), filesAmong(p.target, all)
+	packedBinds := packedPathsOf(p.before)
+	maps.Copy(packedBinds, packedPathsOf(p.target))
 	secretsByPath := func(files map[string]file) map[string]string {
 		secrets := map[string]string{}
-		for _, secret := range keys(files) {
+		for _, secret := range ledger.SortedKeys(files) {
 			secrets[files[secret].shownPath(packedBinds)] += secret
 		}
 		return secrets
 	}
 	was, is := secretsByPath(before), secretsByPath(after)
-	maps.Copy(was, p.before.packedPaths())
-	maps.Copy(is, p.target.packedPaths())
-	for _, name := range keys(was, is) {
+	maps.Copy(was, packedPathsOf(p.before))
+	maps.Copy(is, packedPathsOf(p.target))
+	for _, name := range ledger.SortedKeys(was, is) {
 		switch {
 		case was[name] == "":
 			p.note(project.KindFile, name, project.Create, nil)
@@ -181,7 +175,7 @@ func (p *planner) planFiles(ctx context.Context) error {
 		}
 	}
 	needed := p.neededData()
-	for _, secret := range keys(all) {
+	for _, secret := range ledger.SortedKeys(all) {
 		id := all[secret].id
 		if after[secret].id == "" { // or two revisions would differ in what only others need
 			delete(p.target.Data, id)
@@ -202,15 +196,15 @@ func (p *planner) planFiles(ctx context.Context) error {
 // neededData has the ids of the secrets and configs that a task, a service, or a rollback after this deploy may need.
 func (p *planner) neededData() map[string]bool {
 	needed := map[string]bool{}
-	p.target.markData(needed)
+	p.target.MarkData(needed)
 	p.view(func(tx store.ReadTx) {
-		fallbacks.Get(tx, p.stack).Value.markData(needed)
-		for _, n := range trimHistory(&collector{ReadTx: tx}, p.stack) {
-			revisions.Get(tx, project.ID(p.stack, n)).Value.markData(needed)
+		ledger.Fallbacks.Get(tx, p.stack).Value.MarkData(needed)
+		for _, n := range ledger.TrimHistory(&ledger.Collector{ReadTx: tx}, p.stack) {
+			ledger.Revisions.Get(tx, project.ID(p.stack, n)).Value.MarkData(needed)
 		}
 		for _, svc := range tx.Services() {
 			for _, spec := range svc.Revs {
-				eachData(spec, func(_, _ string, id *string) { needed[*id] = true })
+				ledger.EachData(spec, func(_, _ string, id *string) { needed[*id] = true })
 			}
 		}
 	})

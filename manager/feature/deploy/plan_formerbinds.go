@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -27,7 +28,7 @@ func (s *settler) existingPath(b project.Bind) string {
 	if former := formerBind(s.Services, b, s.past); s.couldBe(b, former) {
 		return former.Source
 	}
-	if s.past[0].bindsPath(b.Source) {
+	if bindsPath(s.past[0], b.Source) {
 		return b.Source
 	}
 	return s.pathAtOtherTarget(b)
@@ -55,8 +56,8 @@ func (s *settler) isFolderOfOtherCheckout(b project.Bind, onNodes string) bool {
 // release from a new clone on the server rely on that.
 func (s *settler) hasFollowedCheckouts(b project.Bind) bool {
 	deployed := formerBind(s.Services, b, s.past[:1]).Source
-	return deployed != "" && slices.ContainsFunc(s.past[1:], func(rev revision) bool {
-		earlier := formerBind(s.Services, b, []revision{rev}).Source
+	return deployed != "" && slices.ContainsFunc(s.past[1:], func(rev ledger.Revision) bool {
+		earlier := formerBind(s.Services, b, []ledger.Revision{rev}).Source
 		return earlier != "" && !project.Within(earlier, deployed)
 	})
 }
@@ -64,10 +65,10 @@ func (s *settler) hasFollowedCheckouts(b project.Bind) bool {
 // pathAtOtherTarget returns the folder that a service with b has at a target which it now gives up, if that ends like b.
 func (s *settler) pathAtOtherTarget(b project.Bind) string {
 	for _, svc := range s.Services {
-		if !slices.ContainsFunc(bindsOf(&svc.Spec), sourceIs(b.Source)) {
+		if !slices.ContainsFunc(ledger.BindsOf(&svc.Spec), ledger.SourceIs(b.Source)) {
 			continue
 		}
-		for _, was := range bindsOf(s.past[0].Services[svc.Spec.Name].Spec) {
+		for _, was := range ledger.BindsOf(s.past[0].Services[svc.Spec.Name].Spec) {
 			keepsTarget := slices.ContainsFunc(svc.Spec.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool { return m.Target == was.Target })
 			if !keepsTarget && endsAlike(b, was) && s.isFolderOfOtherCheckout(b, was.Source) && !s.isOfOtherFolder(b, was.Source) {
 				return was.Source
@@ -78,20 +79,20 @@ func (s *settler) pathAtOtherTarget(b project.Bind) string {
 }
 
 // pastRevisions returns the stack as it is, and then its kept revisions, the newest first.
-func pastRevisions(tx store.ReadTx, stack string) []revision {
-	past := []revision{capture(tx, stack)}
-	for _, rec := range history(tx, stack) {
-		past = append(past, revisions.Get(tx, rec.ID).Value)
+func pastRevisions(tx store.ReadTx, stack string) []ledger.Revision {
+	past := []ledger.Revision{ledger.Capture(tx, stack)}
+	for _, rec := range ledger.History(tx, stack) {
+		past = append(past, ledger.Revisions.Get(tx, rec.ID).Value)
 	}
 	return past
 }
 
 // formerBind returns the bind that the stack has in the place of b, or the last writable one that it had; without a Source if there is none.
 // That is another path when the project is deployed from another directory, as from a laptop after CI.
-func formerBind(services []project.Service, b project.Bind, past []revision) (former mount.Mount) {
+func formerBind(services []project.Service, b project.Bind, past []ledger.Revision) (former mount.Mount) {
 	for age, rev := range past {
-		for _, name := range keys(rev.Services) {
-			for _, was := range bindsOf(rev.Services[name].Spec) {
+		for _, name := range ledger.SortedKeys(rev.Services) {
+			for _, was := range ledger.BindsOf(rev.Services[name].Spec) {
 				was.Source = path.Clean(was.Source)
 				switch {
 				case age > 0 && was.ReadOnly, !takesPlace(services, b, name, was):
@@ -115,9 +116,9 @@ func takesPlace(services []project.Service, b project.Bind, service string, was 
 	renamed := !slices.ContainsFunc(services, named)
 	for _, s := range services {
 		there := func(m mount.Mount) bool {
-			return sourceIs(b.Source)(m) && path.Clean(m.Target) == path.Clean(was.Target)
+			return ledger.SourceIs(b.Source)(m) && path.Clean(m.Target) == path.Clean(was.Target)
 		}
-		if slices.ContainsFunc(bindsOf(&s.Spec), there) && (named(s) || renamed && endsAlike(b, was)) {
+		if slices.ContainsFunc(ledger.BindsOf(&s.Spec), there) && (named(s) || renamed && endsAlike(b, was)) {
 			return true
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -46,8 +47,8 @@ func (p *planner) gainsReadOnly(b project.Bind, former mount.Mount) bool {
 	}
 
 	// former is the bind of only one service.
-	writes := func(m mount.Mount) bool { return sourceIs(b.Source)(m) && !m.ReadOnly }
-	hasWriter := slices.ContainsFunc(p.before.allSpecs(), func(spec *swarm.ServiceSpec) bool { return slices.ContainsFunc(bindsOf(spec), writes) })
+	writes := func(m mount.Mount) bool { return ledger.SourceIs(b.Source)(m) && !m.ReadOnly }
+	hasWriter := slices.ContainsFunc(p.before.AllSpecs(), func(spec *swarm.ServiceSpec) bool { return slices.ContainsFunc(ledger.BindsOf(spec), writes) })
 	return hasWriter || !former.ReadOnly
 }
 
@@ -72,7 +73,9 @@ func (p *planner) staysWritten(b project.Bind) bool {
 		specs[s.Spec.Name] = &s.Spec
 	}
 
-	return slices.ContainsFunc(keys(specs), func(name string) bool { return slices.ContainsFunc(bindsOf(specs[name]), writesAround(b.Source)) })
+	return slices.ContainsFunc(ledger.SortedKeys(specs), func(name string) bool {
+		return slices.ContainsFunc(ledger.BindsOf(specs[name]), writesAround(b.Source))
+	})
 }
 
 // planLateReadOnly uploads a bind unless the nodes have reported files there. Reports lag and omit read-only binds, so the nodes must
@@ -110,7 +113,7 @@ func (p *planner) nodesThatHad(source string) (nodes []*store.Node) {
 		}
 
 		for _, svc := range p.before.Services {
-			if !slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(source)) {
+			if !slices.ContainsFunc(ledger.BindsOf(svc.Spec), ledger.SourceIs(source)) {
 				continue
 			}
 			tasks := tx.TasksByService(svc.ID)

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/feature/deploy/ledger"
 	"skein/runtime/packed"
 )
 
@@ -109,7 +110,7 @@ func TestWhenABindIsUploaded(t *testing.T) {
 
 				isUpload := func(ch project.Change) bool { return ch.Kind == project.KindFile && ch.Action != project.Remove }
 				if slices.ContainsFunc(plan.Changes, isUpload) != test.uploaded {
-					t.Errorf("want an upload: %v, got %s", test.uploaded, encode(plan.Changes))
+					t.Errorf("want an upload: %v, got %s", test.uploaded, ledger.Encode(plan.Changes))
 				}
 				if slices.ContainsFunc(plan.Warnings, func(text string) bool { return strings.HasPrefix(text, "./dist: not uploaded") }) {
 					t.Errorf("warnings: %q", plan.Warnings)

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/headroom"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
@@ -103,7 +104,7 @@ func (p *planner) noteGrowth(tx store.ReadTx, serviceID string, before, after fo
 	switch svc := tx.Service(serviceID); {
 	case svc == nil || len(replaced) == 0 || p.cluster.StopFirst[serviceID]:
 	case orchestrator.OverlapNeedsMemory(tx, svc):
-		growth.OptionalOn = keys(replaced)
+		growth.OptionalOn = ledger.SortedKeys(replaced)
 	default:
 		growth.Overlaps = p.overlaps(tx, svc, replaced, len(after))
 	}
@@ -135,7 +136,7 @@ func (s *server) expectStopFirst(ctx context.Context, p *planner) error {
 	}
 
 	for i, c := range p.plan.Changes {
-		if c.Kind == kindService && withoutRoom[p.target.Services[c.Name].ID] {
+		if c.Kind == ledger.KindService && withoutRoom[p.target.Services[c.Name].ID] {
 			p.plan.Changes[i].StopFirst = true
 		}
 	}

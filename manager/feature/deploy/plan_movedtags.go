@@ -9,8 +9,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
-	"skein/manager/api/specfields"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/images"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -28,7 +28,7 @@ func (p *planner) warnOfMovedTags(context.Context) error {
 
 	var notices []project.PlanNotice
 	p.view(func(tx store.ReadTx) {
-		for _, name := range keys(p.target.Services) {
+		for _, name := range ledger.SortedKeys(p.target.Services) {
 			before, after := p.before.Services[name].Spec, p.target.Services[name].Spec
 			if before == nil || !restartsOnlyForMovedTag(before, after) {
 				continue
@@ -77,10 +77,5 @@ func restartsOnlyForMovedTag(before, after *swarm.ServiceSpec) bool {
 	if oldTag != newTag || !digestChanges || filesNameDigest {
 		return false
 	}
-	return !changesApartFromImage(before, after).ReplacesTasks()
-}
-
-// changesApartFromImage leaves out the image, and what is resolved from its tag.
-func changesApartFromImage(before, after *swarm.ServiceSpec) specfields.Changes {
-	return specfields.Diff(specfields.Of(before), specfields.Of(after)).Without(specfields.Image, specfields.Platform)
+	return !ledger.ChangesApartFromImage(before, after).ReplacesTasks()
 }

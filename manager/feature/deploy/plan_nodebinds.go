@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 	"skein/runtime/packed"
@@ -57,7 +58,7 @@ func (p *planner) hadBind(b project.Bind, former mount.Mount) (had bool) {
 	if former.Source != "" {
 		return former.Source == b.Source
 	}
-	p.view(func(tx store.ReadTx) { had = p.former(tx).bindsPath(b.Source) })
+	p.view(func(tx store.ReadTx) { had = bindsPath(p.former(tx), b.Source) })
 	return had
 }
 
@@ -74,8 +75,8 @@ func (p *planner) localFiles(b project.Bind) (_ project.LocalFiles, found bool) 
 // isDatabaseDirectory reports whether the files at a bind are those of a database that has run on the client's machine.
 func (p *planner) isDatabaseDirectory(b project.Bind) bool {
 	return slices.ContainsFunc(p.Services, func(s project.Service) bool {
-		return slices.ContainsFunc(bindsOf(&s.Spec), func(m mount.Mount) bool {
-			return sourceIs(b.Source)(m) && volume.HoldsDatabase(s.Spec.TaskTemplate.ContainerSpec, m)
+		return slices.ContainsFunc(ledger.BindsOf(&s.Spec), func(m mount.Mount) bool {
+			return ledger.SourceIs(b.Source)(m) && volume.HoldsDatabase(s.Spec.TaskTemplate.ContainerSpec, m)
 		})
 	})
 }
@@ -129,14 +130,14 @@ func (p *planner) checkStaleSeeds(b project.Bind) (isAsked bool) {
 func (p *planner) checkReleaseFolder(b project.Bind) {
 	local, hasLocal := p.localFiles(b)
 	staysElsewhere := hasLocal && isWholeProject(b) && b.Relative && local.Source != b.Source
-	if !staysElsewhere || !p.before.bindsPath(b.Source) || !p.isGated() {
+	if !staysElsewhere || !bindsPath(p.before, b.Source) || !p.isGated() {
 		return
 	}
 
 	var bind mount.Mount
 	for _, spec := range p.bindersOf(b.Source) {
-		mounts := bindsOf(spec)
-		bind = mounts[slices.IndexFunc(mounts, sourceIs(b.Source))]
+		mounts := ledger.BindsOf(spec)
+		bind = mounts[slices.IndexFunc(mounts, ledger.SourceIs(b.Source))]
 	}
 
 	p.askNodes(ReleaseFolder(b, local, bind))
@@ -159,14 +160,14 @@ func isUploadable(b project.Bind) bool {
 // checkRemainingBinds looks at the binds that did not become files.
 func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[string]file) error {
 	old := p.before.Services[spec.Name].Spec
-	for _, m := range bindsOf(spec) {
+	for _, m := range ledger.BindsOf(spec) {
 		if m.Type == project.MountFiles {
 			return errkind.Denied("service %s: %s may not bind %.200s: it is not uploaded, since a service binds or has bound that path: ask an admin for the grant",
 				spec.Name, p.author, m.Source)
 		}
 
 		source := path.Clean(m.Source)
-		if old == nil || slices.ContainsFunc(bindsOf(old), sourceIs(source)) || p.isAnswered(source) {
+		if old == nil || slices.ContainsFunc(ledger.BindsOf(old), ledger.SourceIs(source)) || p.isAnswered(source) {
 			continue
 		}
 		isLost := func(ref *swarm.SecretReference) bool {

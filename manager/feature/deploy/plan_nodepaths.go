@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -90,7 +91,7 @@ func (p *planner) askNodes(check *PathCheck) { p.facts.PathChecks = append(p.fac
 // bindersOf returns the services of the request that bind a path.
 func (p *planner) bindersOf(source string) (specs []*swarm.ServiceSpec) {
 	for i := range p.Services {
-		if spec := &p.Services[i].Spec; slices.ContainsFunc(bindsOf(spec), sourceIs(source)) {
+		if spec := &p.Services[i].Spec; slices.ContainsFunc(ledger.BindsOf(spec), ledger.SourceIs(source)) {
 			specs = append(specs, spec)
 		}
 	}

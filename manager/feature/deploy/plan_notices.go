@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -66,9 +67,9 @@ func (p *planner) aboutData(part func(context.Context) error) func(context.Conte
 	}
 }
 
-func (r revision) bindsPath(source string) bool {
+func bindsPath(r ledger.Revision, source string) bool {
 	for _, svc := range r.Services {
-		if slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(source)) {
+		if slices.ContainsFunc(ledger.BindsOf(svc.Spec), ledger.SourceIs(source)) {
 			return true
 		}
 	}
@@ -106,39 +107,13 @@ func (p *planner) saidByLastDeploy(tx store.ReadTx) []string {
 	if len(p.before.Services) == 0 {
 		return nil
 	}
-	return saidBy(history(tx, p.stack))
-}
-
-// saidBy is saidByLastDeploy for a history that begins with the newest deploy.
-func saidBy(past []*record) []string {
-	for _, rec := range past {
-		keepsFiles := rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.Source == project.FromUpdate
-		if keepsFiles {
-			continue
-		}
-		if rec.Source == project.FromProject && rec.State == project.Succeeded {
-			return slices.Concat(rec.Warnings, rec.RoutineNotices)
-		}
-		break
-	}
-	return nil
-}
-
-// keepNotices stores the notices of a deploy's plan. Every client prints Warnings, so the routine ones are kept apart.
-func (r *record) keepNotices(notices []project.PlanNotice) {
-	for _, n := range notices {
-		if n.Routine {
-			r.RoutineNotices = append(r.RoutineNotices, n.Text)
-		} else {
-			r.Warnings = append(r.Warnings, n.Text)
-		}
-	}
+	return ledger.SaidBy(ledger.History(tx, p.stack))
 }
 
 // warnOnce is for what a deploy finds out about the app as it runs, and would find again each time.
 func (p *pass) warnOnce(text string) {
-	earlier := slices.DeleteFunc(slices.Clone(history(p.tx, p.Stack)), func(rec *record) bool { return rec.Revision >= p.Revision })
-	isRoutine := slices.Contains(saidBy(earlier), text)
+	earlier := slices.DeleteFunc(slices.Clone(ledger.History(p.tx, p.Stack)), func(rec *ledger.Record) bool { return rec.Revision >= p.Revision })
+	isRoutine := slices.Contains(ledger.SaidBy(earlier), text)
 
-	p.keepNotices([]project.PlanNotice{{Text: text, Routine: isRoutine}})
+	p.KeepNotices([]project.PlanNotice{{Text: text, Routine: isRoutine}})
 }

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -30,7 +31,7 @@ func TestAPlanLeadsWithWhatMatters(t *testing.T) {
 		}
 		created := plan.Changes[len(plan.Changes)-1]
 		if created.Image != "postgres" || !slices.Equal(created.Ports, []string{"5433:5432/tcp (only on 127.0.0.1)"}) || !plan.Volumes[0].NoBackup {
-			c.Errorf("plan: %s", encode(plan))
+			c.Errorf("plan: %s", ledger.Encode(plan))
 		}
 	})
 }
@@ -96,7 +97,7 @@ func TestAPlanNamesTheRouteThatItOpens(t *testing.T) {
 		c.is(fileWithPolicies("web:a routes.0.host=a.test"))
 		plan := c.plan(fileWithPolicies("web:a routes.3=a.test routes.3.allow=off"))
 		if !slices.Equal(severities(plan), []project.Severity{project.Exposes}) || !strings.HasSuffix(plan.Changes[0].Fields[0].Title, " of route a.test") {
-			c.Errorf("plan: %s", encode(plan))
+			c.Errorf("plan: %s", ledger.Encode(plan))
 		}
 	})
 }
@@ -147,7 +148,7 @@ func TestUnhealthyReplicasAreNoLackOfRoom(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			if plan := c.plan(web("v2")); plan.Changes[0].StopFirst || !plan.Fits() {
-				c.Errorf("unhealthy in the order %v: %s", slots, encode(plan))
+				c.Errorf("unhealthy in the order %v: %s", slots, ledger.Encode(plan))
 			}
 		})
 	}

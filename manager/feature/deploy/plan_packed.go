@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 	"skein/runtime/packed"
@@ -26,7 +27,7 @@ func (p *planner) mountPacked(b project.Bind) error {
 	for _, s := range p.Services {
 		mounts := mountsIn(&s.Spec)
 		for i, m := range mounts {
-			if !sourceIs(b.Source)(m) {
+			if !ledger.SourceIs(b.Source)(m) {
 				continue
 			}
 			mounts[i] = image.Mount(b.Path, path.Clean(m.Target))
@@ -56,10 +57,10 @@ func packedPaths(specs ...*swarm.ServiceSpec) map[string]string {
 	return images
 }
 
-// packedPaths covers all services of the revision.
-func (r revision) packedPaths() map[string]string {
+// packedPathsOf covers all services of the revision.
+func packedPathsOf(r ledger.Revision) map[string]string {
 	var specs []*swarm.ServiceSpec
-	for _, name := range keys(r.Services) {
+	for _, name := range ledger.SortedKeys(r.Services) {
 		specs = append(specs, r.Services[name].Spec)
 	}
 	return packedPaths(specs...)
@@ -68,7 +69,7 @@ func (r revision) packedPaths() map[string]string {
 // purgedPackedPath returns a path whose image a rollback needs and "stack rm -v" has given up, or "". That a node still has the image
 // does not count, since it may go at any moment. A later deploy of the same files does.
 func (r *request) purgedPackedPath(tx store.ReadTx) string {
-	st := stacks.Get(tx, r.stack).Value
+	st := ledger.Stacks.Get(tx, r.stack).Value
 	if r.returnsTo.Revision > st.PurgedAt {
 		return ""
 	}
@@ -78,7 +79,7 @@ func (r *request) purgedPackedPath(tx store.ReadTx) string {
 		if n <= st.PurgedAt {
 			continue
 		}
-		for _, svc := range revisions.Get(tx, project.ID(r.stack, n)).Value.Services {
+		for _, svc := range ledger.Revisions.Get(tx, project.ID(r.stack, n)).Value.Services {
 			for _, m := range mountsIn(svc.Spec) {
 				kept[m.Source] = true
 			}

@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -25,7 +26,7 @@ import (
 type settler struct {
 	project.Unsettled
 	tx      store.ReadTx
-	past    []revision
+	past    []ledger.Revision
 	record  volumes.ProjectPaths
 	carried map[string]file
 	seeded  map[string]bool
@@ -38,7 +39,7 @@ type settler struct {
 func newSettler(tx store.ReadTx, stack string, request project.Unsettled) *settler {
 	s := &settler{Unsettled: request, tx: tx, past: pastRevisions(tx, stack), settled: project.SettledPaths{}}
 	s.carried, s.seeded = deployedFiles(storedFiles(tx, stack), s.past[0])
-	s.record = clone(volumes.Projects.Get(tx, stack).Value)
+	s.record = ledger.Clone(volumes.Projects.Get(tx, stack).Value)
 	if s.record.OnNodes == nil {
 		s.record.OnNodes = map[string]string{}
 	}
@@ -82,7 +83,7 @@ func (p *planner) settlePaths() error {
 			return errkind.Denied("%s is the path %s of the nodes, but the grants of %s were checked for %s: upgrade all managers, and deploy again",
 				b.Path, onNodes, p.author, b.Source)
 		}
-		if !isWholeProject(b) && !p.before.bindsPath(onNodes) {
+		if !isWholeProject(b) && !bindsPath(p.before, onNodes) {
 			p.NoticeAbout(project.Informs, b.Path, fmt.Sprintf("is the path %s of the nodes, where the stack has its data: write %s to use that instead", onNodes, b.Source))
 		}
 	}
@@ -103,7 +104,7 @@ func (s *settler) settleAll() project.SettledPaths {
 	// Existing binds come first, because they tell the directory of a stack that has no record. Readers go where the writers are.
 	var newWriters, newReaders []project.Bind
 	for _, b := range s.Binds {
-		if !b.Relative || !isPath(b.Source) || b.Outcome() == project.BindUploadForced || staysUploaded(b, s.carried) {
+		if !b.Relative || !ledger.IsPath(b.Source) || b.Outcome() == project.BindUploadForced || staysUploaded(b, s.carried) {
 			continue
 		}
 		existing := s.existingPath(b)
@@ -187,7 +188,7 @@ func (s *settler) newPath(b project.Bind) string {
 
 	// Folders that are nested in the project must be so on the nodes. Of those above, the nearest sorts last.
 	directory, isEnclosed := s.record.Directory, false
-	for _, other := range keys(s.known) {
+	for _, other := range ledger.SortedKeys(s.known) {
 		its := directoryOf(other, s.known[other])
 		switch {
 		case its == "":
@@ -232,7 +233,7 @@ func encloses(outer, inner string) bool {
 	return project.Within(inner, outer) || outer == "." && !isOutsideProject(inner)
 }
 
-func isOutsideProject(name string) bool { return isPath(name) || project.Within(name, "..") }
+func isOutsideProject(name string) bool { return ledger.IsPath(name) || project.Within(name, "..") }
 
 // isWholeProject reports whether a bind is the project's directory or one above it, whose name differs between checkouts.
 func isWholeProject(b project.Bind) bool { return path.Clean("/"+b.Path) == "/" }

@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -22,7 +23,7 @@ func checkout(text string) project.Project {
 	for _, word := range words[2:] {
 		word, isTracked := strings.CutSuffix(word, "+")
 		name, rest, _ := strings.Cut(word, ":")
-		if isPath(name) {
+		if ledger.IsPath(name) {
 			mounts = append(mounts, word)
 			continue
 		}
@@ -95,7 +96,7 @@ func TestPathsFromAnotherCheckout(t *testing.T) {
 				plan := c.plan(next)
 				namesCheckout := func(n project.PlanNotice) bool { return strings.Contains(n.Text, "/b/q") }
 				if len(plan.Changes) > 0 || slices.ContainsFunc(plan.Notices, namesCheckout) {
-					t.Errorf("the next plan: %s", encode(plan))
+					t.Errorf("the next plan: %s", ledger.Encode(plan))
 				}
 			})
 		})
@@ -136,7 +137,7 @@ func (c *cluster) settlesForDeployer(p project.Project, want string) {
 
 func boundSources(s project.Service) string {
 	var sources []string
-	for _, m := range bindsOf(&s.Spec) {
+	for _, m := range ledger.BindsOf(&s.Spec) {
 		sources = append(sources, m.Source)
 	}
 	return strings.Join(sources, " ")

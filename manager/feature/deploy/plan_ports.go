@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -27,7 +28,7 @@ func (p *planner) shownFields(name, action string) []project.Field {
 	for _, key := range hostaddr.Keys(labels) {
 		addrs[key] = labels[key]
 	}
-	return asFields(specChanges(&swarm.ServiceSpec{}, &swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: addrs}}, nil))
+	return ledger.AsFields(ledger.SpecChanges(&swarm.ServiceSpec{}, &swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: addrs}}, nil))
 }
 
 // describeExposure says what new services run and how they are reached.
@@ -35,7 +36,7 @@ func (p *planner) describeExposure(context.Context) error {
 	for i := range p.plan.Changes {
 		c := &p.plan.Changes[i]
 		spec := p.target.Services[c.Name].Spec
-		if c.Kind != kindService || spec == nil {
+		if c.Kind != ledger.KindService || spec == nil {
 			continue
 		}
 		if c.Action == project.Create {
@@ -50,17 +51,10 @@ func (p *planner) describeExposure(context.Context) error {
 	return nil
 }
 
-func publishedPorts(spec *swarm.ServiceSpec) []swarm.PortConfig {
-	if spec == nil || spec.EndpointSpec == nil {
-		return nil
-	}
-	return spec.EndpointSpec.Ports
-}
-
 // describePorts has one text for each group of ports that the same clients reach.
 func describePorts(spec *swarm.ServiceSpec) (texts []string) {
 	byReach := map[string][]string{}
-	for _, port := range publishedPorts(spec) {
+	for _, port := range ledger.PublishedPorts(spec) {
 		reach := "public on every node"
 		if addresses := hostaddr.Of(spec.Labels, port); addresses != nil {
 			reach = "only on " + strings.Join(addresses, ", ")
@@ -70,7 +64,7 @@ func describePorts(spec *swarm.ServiceSpec) (texts []string) {
 		byReach[reach] = append(byReach[reach], portName(port))
 	}
 	const mostNamed = 12 // a range may have thousands
-	for _, reach := range keys(byReach) {
+	for _, reach := range ledger.SortedKeys(byReach) {
 		names := byReach[reach]
 		if len(names) > mostNamed {
 			names = append(names[:mostNamed], fmt.Sprintf("and %d more", len(names)-mostNamed))
@@ -103,14 +97,14 @@ func (p *planner) noteMovesToHostMode(old, spec *swarm.ServiceSpec) {
 	}
 
 	wasOnMesh := map[nodePort]bool{}
-	for _, port := range publishedPorts(old) {
+	for _, port := range ledger.PublishedPorts(old) {
 		if port.PublishedPort != 0 && port.PublishMode != swarm.PortConfigPublishModeHost {
 			wasOnMesh[nodePortOf(port)] = true
 		}
 	}
 
 	var moved []string
-	for _, port := range publishedPorts(spec) {
+	for _, port := range ledger.PublishedPorts(spec) {
 		if port.PublishMode == swarm.PortConfigPublishModeHost && wasOnMesh[nodePortOf(port)] {
 			moved = append(moved, portName(port))
 		}

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/routes"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -17,7 +18,7 @@ import (
 
 // describeRollout says in one line how running tasks are replaced, and which paths get test requests. It runs after planTasks.
 func (p *planner) describeRollout(context.Context) error {
-	if p.intent == project.IntentOneService || !p.rec.judgesSite() {
+	if p.intent == project.IntentOneService || !p.rec.JudgesSite() {
 		return nil
 	}
 	p.view(func(tx store.ReadTx) {
@@ -29,7 +30,7 @@ func (p *planner) describeRollout(context.Context) error {
 			}
 		}
 		var parts []string
-		for _, order := range keys(byOrder) {
+		for _, order := range ledger.SortedKeys(byOrder) {
 			parts = append(parts, strings.Join(byOrder[order], ", ")+" "+order)
 		}
 		if paths := p.testedPaths(tx); len(parts) > 0 && len(paths) > 0 {
@@ -80,7 +81,7 @@ func (p *planner) testedPaths(tx store.ReadTx) (paths []string) {
 			existed[r.String()] = true
 		}
 	}
-	for _, name := range keys(p.before.Services, p.target.Services) {
+	for _, name := range ledger.SortedKeys(p.before.Services, p.target.Services) {
 		svc := tx.ServiceByName(name)
 		if svc == nil || !route.IsRouted(svc.Spec) || !change.Judges(tx, svc) {
 			continue

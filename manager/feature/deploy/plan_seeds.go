@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -35,7 +36,7 @@ func seedsAt(c *swarm.ContainerSpec, m mount.Mount) []*swarm.SecretReference {
 }
 
 // deployedFiles returns the files that the stack has in the place of binds, and the paths of the project that it has as seeds.
-func deployedFiles(all map[string]file, deployed revision) (carried map[string]file, seeded map[string]bool) {
+func deployedFiles(all map[string]file, deployed ledger.Revision) (carried map[string]file, seeded map[string]bool) {
 	carried, seeded = map[string]file{}, map[string]bool{}
 	for _, svc := range deployed.Services {
 		for _, ref := range svc.Spec.TaskTemplate.ContainerSpec.Secrets {
@@ -48,7 +49,7 @@ func deployedFiles(all map[string]file, deployed revision) (carried map[string]f
 		}
 	}
 
-	for inProject, image := range deployed.packedPaths() {
+	for inProject, image := range packedPathsOf(deployed) {
 		carried[image] = file{bind: inProject, path: inProject}
 	}
 	return carried, seeded
@@ -57,8 +58,8 @@ func deployedFiles(all map[string]file, deployed revision) (carried map[string]f
 // mayBeginSeeds reports whether a folder is new, and is not where another stack has its files or data.
 func (p *planner) mayBeginSeeds(b project.Bind) bool {
 	// A preview has a volume in the place of the folder.
-	written := !isPath(b.Source) || mayWrite(p.Services, b)
-	if b.Outcome() != project.BindSeeded || !written || formerBind(p.Services, b, []revision{p.before}).Source != "" {
+	written := !ledger.IsPath(b.Source) || mayWrite(p.Services, b)
+	if b.Outcome() != project.BindSeeded || !written || formerBind(p.Services, b, []ledger.Revision{p.before}).Source != "" {
 		return false
 	}
 	free := true
@@ -66,7 +67,7 @@ func (p *planner) mayBeginSeeds(b project.Bind) bool {
 		for _, svc := range tx.Services() {
 			foreign := svc.Spec.Labels[api.StackLabel] != p.stack
 			for _, m := range svc.Spec.TaskTemplate.ContainerSpec.Mounts {
-				writesWithin := isBind(m) && !m.ReadOnly && project.Within(m.Source, b.Source)
+				writesWithin := ledger.IsBind(m) && !m.ReadOnly && project.Within(m.Source, b.Source)
 				if path.Clean(m.Source) == b.Source || foreign && writesWithin {
 					free = false
 				}
@@ -110,7 +111,7 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 }
 
 func (p *planner) describeSeeds(b project.Bind, secrets []string) {
-	deployed := p.before.filesAmong(p.knownFiles)
+	deployed := filesAmong(p.before, p.knownFiles)
 	if len(secrets) == 0 {
 		why := b.Why
 		if b.HasFiles() {
@@ -122,7 +123,7 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 		return
 	}
 
-	wasSeeded := slices.ContainsFunc(keys(deployed), func(name string) bool { return deployed[name].bind == b.Path })
+	wasSeeded := slices.ContainsFunc(ledger.SortedKeys(deployed), func(name string) bool { return deployed[name].bind == b.Path })
 	if !wasSeeded {
 		p.NoticeAbout(project.Informs, b.Path, "the files that git tracks are copied to the node, but never over one that was changed there: the log of that node's daemon names those. Add :ro if no task writes there")
 		p.warnOfUntracked(b)
@@ -193,7 +194,9 @@ func (p *planner) completeSeeds(spec *swarm.ServiceSpec) {
 
 func (p *planner) deployedSeeds(service string, m mount.Mount) []*swarm.SecretReference {
 	old := p.before.Services[service].Spec
-	ended := slices.ContainsFunc(p.Binds, func(b project.Bind) bool { return b.Outcome() == project.BindLeftToNode && sourceIs(b.Source)(m) })
+	ended := slices.ContainsFunc(p.Binds, func(b project.Bind) bool {
+		return b.Outcome() == project.BindLeftToNode && ledger.SourceIs(b.Source)(m)
+	})
 	if old == nil || ended {
 		return nil
 	}
@@ -201,7 +204,7 @@ func (p *planner) deployedSeeds(service string, m mount.Mount) []*swarm.SecretRe
 	if !slices.ContainsFunc(c.Mounts, func(was mount.Mount) bool { return was.Source == m.Source && was.Target == m.Target }) {
 		return nil
 	}
-	return clone(seedsAt(c, m))
+	return ledger.Clone(seedsAt(c, m))
 }
 
 // prepareForSeeds has the node make the folder, which hides what the image has there.

@@ -13,6 +13,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/control/check"
+	"skein/manager/feature/deploy/ledger"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -21,12 +23,12 @@ import (
 
 // planServices makes the target revision, and a step for each service.
 func (p *planner) planServices(ctx context.Context) error {
-	p.view(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
-	p.relabelled = map[string]service{}
+	p.view(func(tx store.ReadTx) { p.target = ledger.Capture(tx, p.stack) })
+	p.relabelled = map[string]ledger.Service{}
 	services := slices.Clone(p.groupVolumes())
 	for i := range services {
 		if err := p.prepareService(&services[i]); err != nil {
-			return about(kindService, services[i].Spec.Name, err)
+			return about(ledger.KindService, services[i].Spec.Name, err)
 		}
 	}
 	revised, err := p.reviseServices(ctx, services)
@@ -35,21 +37,21 @@ func (p *planner) planServices(ctx context.Context) error {
 	}
 	for i, want := range services {
 		if err := p.planService(ctx, want, revised[i]); err != nil {
-			return about(kindService, want.Spec.Name, err)
+			return about(ledger.KindService, want.Spec.Name, err)
 		}
 	}
-	for _, name := range keys(p.before.Services) {
-		if p.rec.step(name) == nil && p.prunes(name) {
-			p.rec.include(name).Action = project.Remove
+	for _, name := range ledger.SortedKeys(p.before.Services) {
+		if p.rec.Step(name) == nil && p.prunes(name) {
+			p.rec.Include(name).Action = project.Remove
 			delete(p.target.Services, name)
 		}
 	}
 	p.view(p.leaveBackgroundJobs)
-	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *step) bool { return st.Action != "" })
+	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *ledger.Step) bool { return st.Action != "" })
 	for _, st := range p.rec.Steps {
-		st.Base = digest(p.before.Services[st.Name].Spec)
-		st.BaseRestarts = restartsOf(p.before.Services[st.Name].Spec)
-		if changes && st.Action == "" && hookOf(p.target.Services[st.Name].Spec) != "" {
+		st.Base = ledger.Digest(p.before.Services[st.Name].Spec)
+		st.BaseRestarts = ledger.RestartsOf(p.before.Services[st.Name].Spec)
+		if changes && st.Action == "" && ledger.HookOf(p.target.Services[st.Name].Spec) != "" {
 			st.Action = project.Run
 		}
 		if asSent, ok := p.relabelled[st.Name]; ok && st.Action == project.Run {
@@ -59,7 +61,7 @@ func (p *planner) planServices(ctx context.Context) error {
 	p.view(func(tx store.ReadTx) { // without the networks that no service is on any more
 		clear(p.target.Networks)
 		for _, svc := range p.target.Services {
-			p.target.add(tx, svc)
+			p.target.Add(tx, svc)
 		}
 	})
 	return nil
@@ -70,13 +72,6 @@ func (p *planner) prunes(name string) bool {
 	return p.Prune && (p.intent != project.IntentRollback || p.earlier.Services[name].Spec == nil)
 }
 
-func hookOf(spec *swarm.ServiceSpec) string {
-	if spec == nil {
-		return ""
-	}
-	return spec.Labels[project.LabelHook]
-}
-
 // service returns one of the cluster, nil if there is none.
 func (p *planner) service(name string) (svc *store.Service) {
 	p.view(func(tx store.ReadTx) { svc = tx.ServiceByName(name) })
@@ -85,13 +80,13 @@ func (p *planner) service(name string) (svc *store.Service) {
 
 // prepareService gives a service its step, and a complete copy of its spec.
 func (p *planner) prepareService(want *project.Service) error {
-	want.Spec = clone(want.Spec)
+	want.Spec = ledger.Clone(want.Spec)
 	spec, name := &want.Spec, want.Spec.Name
 	have := p.service(name)
 	if have != nil && p.before.Services[name].Spec == nil {
 		return errkind.Conflict("service %s already exists, and is not part of stack %s: choose another name", name, p.stack)
 	}
-	st := p.rec.include(name)
+	st := p.rec.Include(name)
 	if u := spec.UpdateConfig; u != nil && p.intent != project.IntentRollback {
 		st.FailureAction = string(u.FailureAction)
 	}
@@ -104,7 +99,7 @@ func (p *planner) prepareService(want *project.Service) error {
 
 func (p *planner) planService(ctx context.Context, want project.Service, revised revise.Revised) error {
 	name := want.Spec.Name
-	have, st := p.service(name), p.rec.step(name)
+	have, st := p.service(name), p.rec.Step(name)
 	svc, err := p.check(ctx, p.withChosenOrder(want, revised.Spec()), want.RegistryAuth, have)
 	if err != nil {
 		return err
@@ -120,31 +115,31 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 		if have == nil {
 			svc.ID = p.newServiceID(tx, svc.Spec)
 			st.Action = project.Create
-			p.target.add(tx, svc)
+			p.target.Add(tx, svc)
 			return
 		}
 		if want.Batches {
 			svc.Pace = paceOf(tx, have, svc.Spec)
 		}
-		p.target.add(tx, svc)
+		p.target.Add(tx, svc)
 		if st.Action = p.action(tx, have, svc, want); st.Action != project.Update {
 			svc.Spec = have.Spec
 		} else {
 			p.markKeptPorts(svc.Spec)
 		}
-		p.target.add(tx, svc)
+		p.target.Add(tx, svc)
 	})
 	return nil
 }
 
 // action says what is to be done with a service that exists, and notes its changed fields.
-func (p *planner) action(tx store.ReadTx, have *store.Service, want service, sent project.Service) string {
-	before := p.before.byNames(have.Name)
-	after := p.target.byNames(have.Name)
-	changed := asFields(specChanges(before, after, nil))
+func (p *planner) action(tx store.ReadTx, have *store.Service, want ledger.Service, sent project.Service) string {
+	before := p.before.ByNames(have.Name)
+	after := p.target.ByNames(have.Name)
+	changed := ledger.AsFields(ledger.SpecChanges(before, after, nil))
 
 	// "service update" may name the deployer's label on purpose.
-	onlySenderDiffers := changed != nil && !p.intent.EditsRunningSpecs() && sameApartFromSender(before, after)
+	onlySenderDiffers := changed != nil && !p.intent.EditsRunningSpecs() && ledger.SameApartFromSender(before, after)
 	onlyChoiceDiffers := changed != nil && p.sameApartFromChoice(tx, sent, have.Id, before, after)
 	if (onlySenderDiffers || onlyChoiceDiffers) && !deployerLabelMayBlock(tx, have) {
 		changed = nil
@@ -152,13 +147,13 @@ func (p *planner) action(tx store.ReadTx, have *store.Service, want service, sen
 	}
 
 	if !bytes.Equal(want.Auth, have.RegistryAuth(have.Revision)) {
-		changed = append(changed, project.Field{Path: fieldRegistryAuth, New: "(changed)"})
+		changed = append(changed, project.Field{Path: ledger.FieldRegistryAuth, New: "(changed)"})
 	}
 	if p.fields[have.Name] = changed; changed != nil {
 		return project.Update
 	}
-	job := runsWhenWritten(have.Spec)
-	if job && p.intent.FollowsDocker() && hookOf(have.Spec) == "" {
+	job := ledger.RunsWhenWritten(have.Spec)
+	if job && p.intent.FollowsDocker() && ledger.HookOf(have.Spec) == "" {
 		return project.Run
 	}
 	if (job || servicestatus.IsPaused(have) && !p.intent.EditsRunningSpecs()) && servicestatus.Read(tx, have, time.Time{}, time.Now()).Failure != nil {
@@ -173,7 +168,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 	if have != nil {
 		task.ForceUpdate = have.Spec.TaskTemplate.ForceUpdate
 	}
-	if hookOf(spec) != "" {
+	if ledger.HookOf(spec) != "" {
 		asHook(spec)
 	}
 	p.view(func(tx store.ReadTx) { yieldToProduction(tx, spec, have) })
@@ -188,7 +183,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 	if have == nil && p.intent != project.IntentRollback {
 		markForStableHostnames(spec)
 	}
-	eachData(spec, func(kind, name string, id *string) {
+	ledger.EachData(spec, func(kind, name string, id *string) {
 		if *id = cmp.Or(*id, p.findData(kind, name).GetId()); *id == "" {
 			err = errkind.NotFound("%s not found: %.100s: create it first", kind, name)
 		}
@@ -209,7 +204,7 @@ func asHook(spec *swarm.ServiceSpec) {
 }
 
 // check returns the service as package control would store it.
-func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth string, have *store.Service) (svc service, _ error) {
+func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth string, have *store.Service) (svc ledger.Service, _ error) {
 	if p.intent == project.IntentRollback {
 		ctx = check.Restoring(ctx)
 	}
@@ -218,11 +213,11 @@ func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth strin
 	var reply interface{ GetWarnings() []string }
 	var err error
 	if have == nil {
-		reply, err = p.control.CreateService(ctx, &api.CreateRequest{SpecJson: encode(spec), RegistryAuth: auth, CheckedImage: verified})
+		reply, err = p.control.CreateService(ctx, &api.CreateRequest{SpecJson: ledger.Encode(spec), RegistryAuth: auth, CheckedImage: verified})
 	} else {
 		svc.Auth = have.RegistryAuth(have.Revision)
 		reply, err = p.control.UpdateService(ctx, &api.UpdateRequest{
-			Ref: have.Id, Version: have.Meta.GetVersion(), SpecJson: encode(spec), RegistryAuth: auth, CheckedImage: verified,
+			Ref: have.Id, Version: have.Meta.GetVersion(), SpecJson: ledger.Encode(spec), RegistryAuth: auth, CheckedImage: verified,
 		})
 	}
 	if err != nil {
@@ -230,11 +225,25 @@ func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth strin
 	}
 	p.view(func(tx store.ReadTx) { p.warn(p.setOriginAside(tx, spec, reply.GetWarnings())...) })
 	rec := p.writes.changes[slices.IndexFunc(p.writes.changes, func(c *api.Change) bool { return c.GetPutService() != nil })].GetPutService()
-	if svc.ID, svc.Avoid = rec.Id, rec.Avoid; string(rec.RegistryAuth) == noAuth {
+	if svc.ID, svc.Avoid = rec.Id, rec.Avoid; string(rec.RegistryAuth) == ledger.NoAuth {
 		svc.Auth = nil
 	} else if rec.RegistryAuth != nil {
 		svc.Auth = rec.RegistryAuth
 	}
 	err = json.Unmarshal(rec.SpecJson, &svc.Spec)
 	return svc, err
+}
+
+// deployerLabelMayBlock reports whether a service has the label, and a task that its node did not start. The fix for a refused volume is to
+// deploy the same file as an admin or with a grant, so that deploy must remove the label.
+func deployerLabelMayBlock(tx store.ReadTx, svc *store.Service) bool {
+	if ledger.SameSpec(svc.Spec, ledger.WithoutDeployerLabel(svc.Spec)) {
+		return false
+	}
+
+	upToDate := lineage.UpToDate(tx, svc)
+	return slices.ContainsFunc(tx.TasksByService(svc.Id), func(t *store.Task) bool {
+		neverStarted := t.State == api.TaskRejected || t.State == api.TaskFailed && t.Started == 0
+		return neverStarted && upToDate(t)
+	})
 }

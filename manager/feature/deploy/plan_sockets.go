@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -17,7 +18,7 @@ import (
 const dockerSocket = "/var/run/docker.sock"
 
 func readsSocket(spec *swarm.ServiceSpec) bool {
-	return slices.ContainsFunc(bindsOf(spec), func(m mount.Mount) bool { return path.Base(m.Source) == path.Base(dockerSocket) })
+	return slices.ContainsFunc(ledger.BindsOf(spec), func(m mount.Mount) bool { return path.Base(m.Source) == path.Base(dockerSocket) })
 }
 
 // announcesItself reports whether the containers of a service ask Traefik, caddy-docker-proxy or nginx-proxy for requests.

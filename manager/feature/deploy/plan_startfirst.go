@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/api/specdefault"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
@@ -46,7 +47,7 @@ func (p *planner) withChosenOrder(want project.Service, revised *swarm.ServiceSp
 		return revised
 	}
 
-	spec := clone(revised)
+	spec := ledger.Clone(revised)
 	specdefault.PreferStartFirst(spec)
 	return spec
 }
@@ -68,7 +69,7 @@ func startsFirstByDefault(spec *swarm.ServiceSpec) bool {
 		return false
 	}
 
-	return !orchestrator.ExcludesNeighbours(spec) && !bytes.Contains(encode(spec.TaskTemplate), slotField)
+	return !orchestrator.ExcludesNeighbours(spec) && !bytes.Contains(ledger.Encode(spec.TaskTemplate), slotField)
 }
 
 // fewestReplicas returns how many replicas a service has at any load, and 0 for a global one.
@@ -90,7 +91,7 @@ func holdsWrittenData(m mount.Mount) bool {
 
 // hasSlotInConfig reports whether a service mounts a config of the project that is a template with its replica's number.
 func (p *planner) hasSlotInConfig(spec *swarm.ServiceSpec) (found bool) {
-	eachData(spec, func(_, name string, _ *string) {
+	ledger.EachData(spec, func(_, name string, _ *string) {
 		hasSlot := func(config swarm.SecretSpec) bool {
 			return config.Name == name && config.Templating != nil && bytes.Contains(config.Data, slotField)
 		}
@@ -108,19 +109,19 @@ func (p *planner) sameApartFromChoice(tx store.ReadTx, want project.Service, id 
 
 	rules := updatestate.Read(tx, id)
 	wasNamed := rules.NamedStopFirst
-	if hasStartFirst(before) {
+	if ledger.HasStartFirst(before) {
 		wasNamed = !rules.OptionalOverlap
 	}
-	if wasNamed || hasStartFirst(before) == hasStartFirst(after) && !rules.OptionalOverlap {
+	if wasNamed || ledger.HasStartFirst(before) == ledger.HasStartFirst(after) && !rules.OptionalOverlap {
 		return false
 	}
 
-	return sameApartFromSender(withoutChoice(before, want), withoutChoice(after, want))
+	return ledger.SameApartFromSender(withoutChoice(before, want), withoutChoice(after, want))
 }
 
 // withoutChoice returns a copy of a stored spec with its update settings spelled out, except for the orders that its file leaves open.
 func withoutChoice(stored *swarm.ServiceSpec, want project.Service) *swarm.ServiceSpec {
-	spec := clone(stored)
+	spec := ledger.Clone(stored)
 	spec.UpdateConfig = new(specdefault.UpdateConfig(spec.UpdateConfig))
 	spec.RollbackConfig = new(specdefault.UpdateConfig(spec.RollbackConfig))
 
@@ -129,8 +130,4 @@ func withoutChoice(stored *swarm.ServiceSpec, want project.Service) *swarm.Servi
 		spec.RollbackConfig.Order = ""
 	}
 	return spec
-}
-
-func hasStartFirst(spec *swarm.ServiceSpec) bool {
-	return spec.UpdateConfig != nil && spec.UpdateConfig.Order == swarm.UpdateOrderStartFirst
 }

@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
@@ -84,7 +85,7 @@ func TestWorkersScaledByHandFollowTheirCount(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		file := shop(app("worker", "v1", readAsCompose))
 		scale := func(n uint64) {
-			spec := clone(c.service("worker").Spec)
+			spec := ledger.Clone(c.service("worker").Spec)
 			spec.Mode.Replicated.Replicas = &n
 			c.send(project.Service{Spec: *spec})
 		}

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/manager/volumes"
@@ -47,7 +48,7 @@ func (p *planner) recordStorage(ctx context.Context) error {
 // paths that the user's grants cover, and where the data is if the project has moved to another directory.
 func (p *planner) writableFolders() (paths []string) {
 	for _, s := range p.Services {
-		for _, m := range bindsOf(&s.Spec) {
+		for _, m := range ledger.BindsOf(&s.Spec) {
 			path := volume.DataBind(m)
 			if path != "" && p.isInProject(path) && !slices.Contains(paths, path) {
 				paths = append(paths, path)

@@ -14,6 +14,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/test/lib/tier"
@@ -82,8 +83,8 @@ func (c *cluster) observe() observation {
 		for _, d := range tx.Dependencies(store.KindSecret) {
 			o.objects["secret "+d.Name] = string(d.Data)
 		}
-		for _, svc := range servicesOf(tx, "shop") {
-			o.objects["service "+svc.Name], o.specs["service "+svc.Name] = fmt.Sprint(svc.Id, svc.Revision), capture(tx, "shop").byNames(svc.Name)
+		for _, svc := range ledger.ServicesOf(tx, "shop") {
+			o.objects["service "+svc.Name], o.specs["service "+svc.Name] = fmt.Sprint(svc.Id, svc.Revision), ledger.Capture(tx, "shop").ByNames(svc.Name)
 			for _, t := range tx.TasksByService(svc.Id) {
 				if slot := fmt.Sprint(t.Slot); t.State == api.TaskRunning && t.Desired == api.TaskRunning {
 					if t.Slot == 0 {
@@ -99,7 +100,7 @@ func (c *cluster) observe() observation {
 
 func happened(a, b observation) map[string]int {
 	got := map[string]int{}
-	for _, name := range keys(a.objects, b.objects) {
+	for _, name := range ledger.SortedKeys(a.objects, b.objects) {
 		switch {
 		case a.objects[name] == "":
 			got["create "+name]++
@@ -107,7 +108,7 @@ func happened(a, b observation) map[string]int {
 			got["remove "+name]++
 		case a.objects[name] != b.objects[name]:
 			got["update "+name]++
-			for _, f := range fieldsOfObject(a.specs[name], b.specs[name]) {
+			for _, f := range ledger.FieldsOfObject(a.specs[name], b.specs[name]) {
 				got[fmt.Sprint(name, f.Path, f.Old, "→", f.New)]++
 			}
 		}
@@ -146,7 +147,7 @@ func TestPlanIsWhatHappens(t *testing.T) {
 				for _, ch := range plan.Changes {
 					said[ch.Action+" "+ch.Kind+" "+ch.Name]++
 					for _, f := range ch.Fields {
-						if ch.Kind == kindService {
+						if ch.Kind == ledger.KindService {
 							said[fmt.Sprint("service "+ch.Name, f.Path, f.Old, "→", f.New)]++
 						}
 					}
@@ -187,10 +188,10 @@ func TestPlanShowsFieldsAndWhatDoesNotFit(t *testing.T) {
 		unfit := plan.Changes[1].Tasks[0]
 		if plan.Fits() || unfit.Count != 2 || !strings.Contains(unfit.Unfit, "no suitable node") || !slices.Equal(plan.Changes[2].Fields, want) ||
 			!slices.Equal(plan.Changes[0].Fields, []project.Field{{Path: "Version", Old: "1", New: "2"}}) {
-			c.Errorf("%s", encode(plan))
+			c.Errorf("%s", ledger.Encode(plan))
 		}
 		if one := ask[project.Plan](c, "POST /skein/updates/{id}/plan", "shop_web", web.Spec); len(one.Changes) != 1 || !slices.Equal(one.Changes[0].Fields, want) || len(one.Changes[0].Tasks) != 1 {
-			c.Errorf("one service: %s", encode(one))
+			c.Errorf("one service: %s", ledger.Encode(one))
 		}
 		if c.store.Hash() != hash {
 			c.Error("a plan has changed the store")
@@ -198,7 +199,7 @@ func TestPlanShowsFieldsAndWhatDoesNotFit(t *testing.T) {
 		c.deploy(shop(app("web", "v1", replicas(3), memory(3000))), project.Succeeded)
 		for label, fits := range map[string]bool{"note": true, "skein.blue-green": false} {
 			if plan := c.plan(shop(app("web", "v2", replicas(3), memory(3000), with(`"Labels":{%q:"on","skein.routes.0.host":"example.com","skein.routes.0.port":"80"}`, label)))); plan.Fits() != fits {
-				c.Errorf("with %s: %s", label, encode(plan))
+				c.Errorf("with %s: %s", label, ledger.Encode(plan))
 			}
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/data/csi"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
@@ -26,13 +27,13 @@ func (p *planner) groupVolumes() []project.Service {
 	var specs []*swarm.ServiceSpec
 	for i := range services {
 		s := &services[i]
-		s.Spec = *clone(&s.Spec)
+		s.Spec = *ledger.Clone(&s.Spec)
 		specs = append(specs, &s.Spec)
 		delete(others, s.Spec.Name)
 	}
 	if !p.Prune { // services of other profiles stay, and share their volumes too
-		for _, name := range keys(others) {
-			spec := clone(others[name].Spec)
+		for _, name := range ledger.SortedKeys(others) {
+			spec := ledger.Clone(others[name].Spec)
 			delete(spec.Labels, store.LabelVolumeGroup)
 			specs = append(specs, spec)
 		}
@@ -49,10 +50,10 @@ func (p *planner) groupVolumes() []project.Service {
 func (p *planner) planVolumes(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		outlook := volumes.Open(tx, placement.Fits).Outlook()
-		outlook.Former = p.before.allSpecs()
+		outlook.Former = p.before.AllSpecs()
 		var services []*store.Service
-		for _, name := range keys(p.target.Services) {
-			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {
+		for _, name := range ledger.SortedKeys(p.target.Services) {
+			if st, svc := p.rec.Step(name), tx.ServiceByName(name); st != nil && svc != nil {
 				outlook.Add(svc, st.Action != "")
 				if volumes.WaitsForAnonymous(svc.Spec) {
 					p.plan.WaitForAnonymous = append(p.plan.WaitForAnonymous, name)

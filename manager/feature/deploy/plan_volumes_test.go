@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/manager/volumes"
@@ -42,7 +43,7 @@ func (c *cluster) nodes() []string {
 			}
 		}
 	})
-	return keys(used)
+	return ledger.SortedKeys(used)
 }
 
 // moveVolume waits until the volume's tasks have ended: a verdict does not wait for those that a deploy scales away.
@@ -131,8 +132,8 @@ func TestServicesThatShareVolumes(t *testing.T) {
 func TestVolumeGroupFollowsItsVolumes(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		unfit := func(p project.Project, want string) {
-			if plan := c.plan(p); plan.Fits() || !strings.Contains(string(encode(plan)), want) {
-				c.Errorf("want %q: %s", want, encode(plan))
+			if plan := c.plan(p); plan.Fits() || !strings.Contains(string(ledger.Encode(plan)), want) {
+				c.Errorf("want %q: %s", want, ledger.Encode(plan))
 			}
 		}
 		x, y := mounts("x"), mounts("y")
@@ -161,7 +162,7 @@ func TestConstraintsOfVolumeGroups(t *testing.T) {
 		away := placed(`"Constraints":["node.hostname!=` + c.nodes()[0] + `"]`)
 		plan := c.plan(shop(app("db", "v1", x), app("backup", "v1", x, away)))
 		if plan.Fits() || slices.ContainsFunc(plan.Changes, func(ch project.Change) bool { return ch.Name == "shop_db" && len(ch.Tasks) > 0 }) {
-			c.Errorf("backup must wait, and db go on: %s", encode(plan))
+			c.Errorf("backup must wait, and db go on: %s", ledger.Encode(plan))
 		}
 	})
 }

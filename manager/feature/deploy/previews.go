@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
@@ -65,20 +66,15 @@ func yieldToProduction(tx store.ReadTx, spec *swarm.ServiceSpec, have *store.Ser
 }
 
 // wakeService ends the sleep of a step's service. Those that wait for it would take it for ready with no task.
-func (p *pass) wakeService(st *step) {
+func (p *pass) wakeService(st *ledger.Step) {
 	if svc := p.service(st.Name); svc != nil && adjusted.Asleep(p.tx, svc) {
 		p.tx.Add(adjusted.Sleepers.Delete(svc.Id))
 	}
 }
 
-// Busy reports whether a stack is being deployed.
-func Busy(tx store.ReadTx, name string) bool {
-	return active.Get(tx, project.ID(name, stacks.Get(tx, name).Value.latest())).Version != 0
-}
-
 // ExpectNone refuses its transaction if a deploy of the stack has begun since.
 func ExpectNone(tx store.ReadTx, name string) *api.Change {
-	return stacks.Expect(name, stacks.Get(tx, name).Version)
+	return ledger.Stacks.Expect(name, ledger.Stacks.Get(tx, name).Version)
 }
 
 // Locked returns an error for a stack that is.
@@ -87,7 +83,7 @@ func Locked(tx store.ReadTx, name string) error { return admit(tx, name, true) }
 // Waiting returns the services of a stack that depend on one which sleeps, is held, or is still starting.
 func Waiting(tx store.ReadTx, name string) map[string]bool {
 	waiting := map[string]bool{}
-	for waiter, s := range revisions.Get(tx, project.ID(name, stacks.Get(tx, name).Value.latest())).Value.Services {
+	for waiter, s := range ledger.Revisions.Get(tx, project.ID(name, ledger.Stacks.Get(tx, name).Value.Latest())).Value.Services {
 		for other := range s.DependsOn {
 			switch svc := tx.ServiceByName(other); {
 			case svc == nil:

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/previews/leaks"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
@@ -27,13 +28,13 @@ func (p *planner) checkPreviewCredentials(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		if pre, isPreview := previewstate.Get(tx, p.stack); isPreview {
 			of = pre.Of
-			production = givenTo(tx, of, of, capture(tx, of))
+			production = givenTo(tx, of, of, ledger.Capture(tx, of))
 			allowed = allowedSources(tx, pre)
 			found = leaks.Find(production, givenTo(tx, of, pre.Stack, p.target), allowed)
 		}
 	})
 	// A deploy that changes nothing runs no hook, and gives the preview nothing that it does not have.
-	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *step) bool { return st.Action != "" })
+	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *ledger.Step) bool { return st.Action != "" })
 	isDryRun := p.intent == project.IntentOneService // "service update" is not refused either
 	refused, shared := map[string][]string{}, map[string]bool{}
 	for _, leak := range found {
@@ -49,25 +50,25 @@ func (p *planner) checkPreviewCredentials(context.Context) error {
 	if len(refused) > 0 {
 		return errLeaks(p.stack, of, refused)
 	}
-	if of != "" && changes && !isDryRun && len(p.target.packedPaths()) > 0 {
+	if of != "" && changes && !isDryRun && len(packedPathsOf(p.target)) > 0 {
 		p.packedSearch = packedSearch{production: of, searcher: leaks.NewSearcher(production, allowed)}
 	}
 	if len(shared) > 0 {
 		p.warn(fmt.Sprintf(`the preview has production's value of %.500s: give previews their own with "skein env set --previews", or accept it with "skein preview allow"`,
-			strings.Join(keys(shared), ", ")))
+			strings.Join(ledger.SortedKeys(shared), ", ")))
 	}
 	return nil
 }
 
 func errLeaks(stack, of string, servicesBySource map[string][]string) error {
 	var list strings.Builder
-	for _, source := range keys(servicesBySource) {
+	for _, source := range ledger.SortedKeys(servicesBySource) {
 		fmt.Fprintf(&list, "  %s, in %.300s\n", source, strings.Join(servicesBySource[source], ", "))
 	}
 	return errkind.Invalid("preview %s would get production's credentials for something outside it, so nothing was deployed:\n%s"+
 		"Give previews their own values, as with: skein env set --previews --stack %s NAME=VALUE\n"+
 		"Or somebody who may deploy %[3]s allows it for all its previews: skein preview allow %[3]s %s",
-		stack, list.String(), of, shellquote.Words(keys(servicesBySource)))
+		stack, list.String(), of, shellquote.Words(ledger.SortedKeys(servicesBySource)))
 }
 
 // allowedSources returns the sources whose values a preview may share with production.
@@ -87,9 +88,9 @@ func dataSource(stack, kind, name string) string {
 }
 
 // givenTo collects what the tasks of a revision are given. stack is the app itself or a preview of it.
-func givenTo(tx store.ReadTx, app, stack string, r revision) leaks.Stack {
+func givenTo(tx store.ReadTx, app, stack string, r ledger.Revision) leaks.Stack {
 	given := leaks.Stack{App: app}
-	for _, name := range keys(r.Services) {
+	for _, name := range ledger.SortedKeys(r.Services) {
 		spec := r.Services[name].Spec
 		c := spec.TaskTemplate.ContainerSpec
 		if c == nil {
@@ -129,7 +130,7 @@ func givenFile(stack string, d *store.Dependency, defaultDir, target string) lea
 	if !path.IsAbs(target) {
 		f.Target = path.Join(defaultDir, target)
 	}
-	if inProject := specOf(d).Labels[project.LabelFile]; inProject != "" {
+	if inProject := ledger.SpecOf(d).Labels[project.LabelFile]; inProject != "" {
 		f.Source = project.KindFile + ":" + path.Clean(inProject)
 	}
 	return f

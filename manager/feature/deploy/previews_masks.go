@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/runtime/errkind"
@@ -51,14 +52,14 @@ func (p *planner) planMaskingHooks(ctx context.Context) error {
 // they have is likely to mask it.
 func (p *planner) refuseLikelyMasks(tx store.ReadTx) error {
 	for _, s := range p.Services {
-		if hookOf(&s.Spec) == "" || p.before.Services[s.Spec.Name].Spec != nil {
+		if ledger.HookOf(&s.Spec) == "" || p.before.Services[s.Spec.Name].Spec != nil {
 			continue
 		}
 		for _, stack := range previewstate.Records.Names(tx, p.stack) {
 			pre, _ := previewstate.Get(tx, stack)
 			getsBackups := slices.ContainsFunc(pre.Allowed, func(item string) bool { return strings.HasPrefix(item, preview.Backup+":") })
 			twin := tx.ServiceByName(stack + strings.TrimPrefix(s.Spec.Name, p.stack))
-			if pre.Of == p.stack && getsBackups && twin != nil && hookOf(twin.Spec) != "" {
+			if pre.Of == p.stack && getsBackups && twin != nil && ledger.HookOf(twin.Spec) != "" {
 				return errkind.Invalid("hook %s may be one that masks data, since only previews such as %s have it: deploy without the profile \"preview\". "+
 					"If it is meant for production, deploy the files with \"skein deploy\", or remove those previews", s.Spec.Name, stack)
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/previews/leaks"
 	"skein/runtime/errkind"
 	"skein/runtime/packed"
@@ -42,7 +43,7 @@ func (s *server) searchPackedFiles(ctx context.Context, p *planner) error {
 
 	byImage := map[string][]packedLeak{}
 	refused := map[string][]string{}
-	for _, name := range keys(p.target.Services) {
+	for _, name := range ledger.SortedKeys(p.target.Services) {
 		spec := p.target.Services[name].Spec
 		for _, m := range mountsIn(spec) {
 			if packed.PathOf(m) == "" {
@@ -76,7 +77,7 @@ func (s *server) searchPackedFiles(ctx context.Context, p *planner) error {
 // noteUnsearched lets a plan pass, since it uploads nothing, but not its deploy. Files that the preview has already stop neither.
 func (p *planner) noteUnsearched(m mount.Mount, cause error) {
 	inProject := packed.PathOf(m)
-	if strings.Contains(p.before.packedPaths()[inProject], m.Source) {
+	if strings.Contains(packedPathsOf(p.before)[inProject], m.Source) {
 		return
 	}
 

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/manager/store/storetest"
@@ -25,7 +26,7 @@ func (c *cluster) openPreview() {
 
 // asPreview gives a project of shop the names of its preview.
 func (c *cluster) asPreview(p project.Project) (renamed project.Project) {
-	c.must(nil, json.Unmarshal([]byte(strings.ReplaceAll(string(encode(p)), `"shop`, `"`+previewStack)), &renamed))
+	c.must(nil, json.Unmarshal([]byte(strings.ReplaceAll(string(ledger.Encode(p)), `"shop`, `"`+previewStack)), &renamed))
 	return renamed
 }
 
@@ -62,9 +63,9 @@ func TestMaskingHookThatProductionAlreadyHasNeverRunsAgain(t *testing.T) {
 
 		c.refuses("apply", slip, "only in previews")
 		have := c.service("mask")
-		forced := clone(have.Spec)
+		forced := ledger.Clone(have.Spec)
 		forced.TaskTemplate.ForceUpdate++
-		if _, err := c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: have.Id, Version: have.Meta.Version, SpecJson: encode(forced)}); err == nil {
+		if _, err := c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: have.Id, Version: have.Meta.Version, SpecJson: ledger.Encode(forced)}); err == nil {
 			c.Error("a forced update was accepted")
 		}
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{To: 1}), project.Succeeded)
@@ -88,7 +89,7 @@ func TestRequestWithoutMaskingHooksCannotBringOneToProduction(t *testing.T) {
 		c.plan(p) // without production's data, previews have nothing to mask
 		var rec *api.ClusterRecord
 		c.store.View(func(tx store.ReadTx) { rec = proto.CloneOf(tx.Cluster()) })
-		rec.SpecJson = encode(swarm.Annotations{Labels: map[string]string{preview.LabelAllow: "shop:backup:shop_pg"}})
+		rec.SpecJson = ledger.Encode(swarm.Annotations{Labels: map[string]string{preview.LabelAllow: "shop:backup:shop_pg"}})
 		storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_PutCluster{PutCluster: rec}})
 		c.refuses("apply", p, "masks data")
 		c.plan(declaringMasks(p))
@@ -136,7 +137,7 @@ func TestPreviewsGiveTheirRoomToProduction(t *testing.T) {
 				c.deploy(shop(app("web", "v1", replicas(4), memory(1500))), project.Succeeded)
 				c.openPreview()
 				c.deployPreview(shop(app("web", "v1", replicas(4), memory(2000), frozen)))
-				if plan := string(encode(c.plan(shop(grown)))); !strings.Contains(plan, "shop--pr_web") || strings.Contains(plan, `"Unfit"`) {
+				if plan := string(ledger.Encode(c.plan(shop(grown)))); !strings.Contains(plan, "shop--pr_web") || strings.Contains(plan, `"Unfit"`) {
 					c.Errorf("the plan does not count on the preview's room: %s", plan)
 				}
 				c.deploy(shop(grown), project.Succeeded)
@@ -157,7 +158,7 @@ func TestPreviewOfAnEarlierReleaseYieldsMemoryWithItsNextImage(t *testing.T) {
 			c.store.View(func(tx store.ReadTx) {
 				got := tx.ServiceByName(previewStack + "_web").Spec.TaskTemplate.ContainerSpec
 				if yields := got.OomScoreAdj == 1000 && *got.StopGracePeriod == 30*time.Second; yields != (image == "v2") {
-					c.Errorf("with %s: %s", image, encode(got))
+					c.Errorf("with %s: %s", image, ledger.Encode(got))
 				}
 			})
 		}

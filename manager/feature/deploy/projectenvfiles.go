@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
@@ -13,13 +14,13 @@ import (
 func envFilesByProject(tx store.ReadTx, ownProject string) map[string][]project.EnvFiles {
 	deployed := map[string]bool{}
 	for _, svc := range tx.Services() {
-		if stack := stackOf(svc.Spec); stack != "" {
+		if stack := ledger.StackOf(svc.Spec); stack != "" {
 			deployed[stack] = true
 		}
 	}
 
 	found := map[string][]project.EnvFiles{}
-	for _, stack := range keys(deployed) {
+	for _, stack := range ledger.SortedKeys(deployed) {
 		inputs := appvars.SourceAt(tx, stack, appvars.AfterAllRevisions).Inputs
 		if ownProject != "" && inputs.Project != ownProject {
 			continue

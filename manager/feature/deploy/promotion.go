@@ -3,11 +3,10 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/images"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -48,7 +47,7 @@ func (p *planner) planPromotion(ctx context.Context) (err error) {
 		source := *p.Source
 		source.Builds = p.promoted
 		source.ImagesFrom = from.ID
-		if source.Commit.ID != "" && haveDifferentFiles(source, from.source) {
+		if source.Commit.ID != "" && ledger.HaveDifferentFiles(source, from.source) {
 			source.Commit.Dirty = true // The commit is that of the images, and does not have these files.
 		}
 		p.Source = &source
@@ -79,7 +78,7 @@ func (p *planner) takeBuilds(from goodRevision) error {
 	p.promoted = map[string]project.Build{}
 	digests := map[string]string{} // by name
 
-	for _, key := range keys(p.Promotion.Builds) {
+	for _, key := range ledger.SortedKeys(p.Promotion.Builds) {
 		asked := p.Promotion.Builds[key]
 		build, isBuilt := from.source.Builds[key]
 		if !isBuilt {
@@ -98,7 +97,7 @@ func (p *planner) takeBuilds(from goodRevision) error {
 		}
 
 		build.Names = asked.Names
-		build.Asked = digest(asked.Inputs.Target, asked.Inputs.Platforms, lastingArgs(asked.Inputs))
+		build.Asked = ledger.Digest(asked.Inputs.Target, asked.Inputs.Platforms, lastingArgs(asked.Inputs))
 		p.promoted[key] = build
 	}
 	return nil
@@ -124,30 +123,15 @@ func (p *planner) namePromotedImages(tx store.WriteTx) error {
 	for _, build := range p.promoted {
 		built[build.Image.Digest] = build.Image
 		for _, name := range build.Names {
-			names[build.Image.Digest] = withName(names[build.Image.Digest], name)
+			names[build.Image.Digest] = ledger.WithName(names[build.Image.Digest], name)
 		}
 	}
 
-	for _, image := range keys(built) {
+	for _, image := range ledger.SortedKeys(built) {
 		from, _ := project.ParseID(p.Promotion.From)
 		if err := images.Promote(tx, built[image], from, p.stack, names[image], time.Now()); err != nil {
 			return fmt.Errorf("take the images of %s: %w", p.Promotion.From, err)
 		}
 	}
 	return nil
-}
-
-// haveDifferentFiles reports whether two sources have a Compose file of the same name with other text. Git may change line endings.
-func haveDifferentFiles(a, b project.Source) bool {
-	textOf := func(f project.SourceFile) string {
-		return strings.ReplaceAll(strings.TrimPrefix(f.Text, "\uFEFF"), "\r\n", "\n")
-	}
-
-	for _, ours := range a.Files {
-		i := slices.IndexFunc(b.Files, func(theirs project.SourceFile) bool { return theirs.Name == ours.Name })
-		if i >= 0 && textOf(b.Files[i]) != textOf(ours) {
-			return true
-		}
-	}
-	return false
 }

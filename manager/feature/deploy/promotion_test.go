@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/storetest"
@@ -221,7 +222,7 @@ func TestWhichFilesMakeAPromotionDirty(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if got := haveDifferentFiles(project.Source{Files: []project.SourceFile{test.file}}, staging); got != test.want {
+			if got := ledger.HaveDifferentFiles(project.Source{Files: []project.SourceFile{test.file}}, staging); got != test.want {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
 		})

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
@@ -68,7 +69,7 @@ func TestProtectionBelongsToTheVolume(t *testing.T) {
 				c.playWithPolicies(row.script)
 				var got []string
 				c.store.View(func(tx store.ReadTx) {
-					for _, svc := range servicesOf(tx, "shop") {
+					for _, svc := range ledger.ServicesOf(tx, "shop") {
 						got = append(got, describePolicies(svc))
 						if status := servicestatus.Read(tx, svc, time.Now(), time.Now()); !status.Done {
 							c.Errorf("%s has not converged: %+v", svc.Name, status)
@@ -88,7 +89,7 @@ func TestARollbackThatKeepsAPolicyRestoresCredentials(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.playWithPolicies("deploy web:a")
 		web := c.service("web")
-		next := encode(fileWithPolicies("web:b backup.to=t").Services[0].Spec)
+		next := ledger.Encode(fileWithPolicies("web:b backup.to=t").Services[0].Spec)
 		const credentials = "eyJ1c2VybmFtZSI6ImFubiJ9" // {"username":"ann"}
 		c.must(c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: web.Id, Version: web.Meta.Version, SpecJson: next, RegistryAuth: credentials}))
 		time.Sleep(time.Minute)
@@ -145,7 +146,7 @@ func (c *cluster) playWithPolicies(script string) {
 		case "unchanged":
 			plan := c.plan(fileWithPolicies(argument))
 			if len(plan.Changes) > 0 || !strings.Contains(fmt.Sprint(plan.Warnings), "volume pg keeps its") {
-				c.Errorf("want an empty plan with a warning, got %s", encode(plan))
+				c.Errorf("want an empty plan with a warning, got %s", ledger.Encode(plan))
 			}
 		case "update":
 			c.send(fileWithPolicies(argument).Services[0])
@@ -176,7 +177,7 @@ func (c *cluster) sendAsDocker(file project.Project) {
 		c.must(c.call(project.RouteNotice, "shop", project.Notice{Key: key}))
 	}
 	var deployed []*store.Service
-	c.store.View(func(tx store.ReadTx) { deployed = servicesOf(tx, "shop") })
+	c.store.View(func(tx store.ReadTx) { deployed = ledger.ServicesOf(tx, "shop") })
 	for _, svc := range deployed {
 		if !slices.ContainsFunc(file.Services, func(s project.Service) bool { return s.Spec.Name == svc.Name }) {
 			request(project.Notice{Service: svc.Name, Removes: true}, func() (any, error) {
@@ -188,9 +189,9 @@ func (c *cluster) sendAsDocker(file project.Project) {
 		request(project.Notice{Service: s.Spec.Name, Mentions: protection.Mentioned(&s.Spec)}, func() (any, error) {
 			have := c.service(strings.TrimPrefix(s.Spec.Name, "shop_"))
 			if have == nil {
-				return c.control.CreateService(c.Context(), &api.CreateRequest{SpecJson: encode(s.Spec)})
+				return c.control.CreateService(c.Context(), &api.CreateRequest{SpecJson: ledger.Encode(s.Spec)})
 			}
-			return c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: have.Id, Version: have.Meta.Version, SpecJson: encode(s.Spec), FromFile: true})
+			return c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: have.Id, Version: have.Meta.Version, SpecJson: ledger.Encode(s.Spec), FromFile: true})
 		})
 	}
 }

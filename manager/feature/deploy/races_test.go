@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
@@ -22,7 +23,7 @@ type overtaking struct {
 }
 
 func (o *overtaking) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, error) {
-	putsStack := func(change *api.Change) bool { return change.GetPutDocument().GetId() == stacks.ID(o.stack) }
+	putsStack := func(change *api.Change) bool { return change.GetPutDocument().GetId() == ledger.Stacks.ID(o.stack) }
 	if slices.ContainsFunc(txns[0].Changes, putsStack) && o.hasCome.CompareAndSwap(false, true) {
 		o.other()
 	}
@@ -44,7 +45,7 @@ func TestTwoFirstDeploysForgetOneHistory(t *testing.T) {
 		deployEmpty := func(stack string) {
 			c.await(ask[project.Deploy](c, post+"apply", stack, shop()), project.Succeeded)
 		}
-		for i := range keptRemoved + 1 {
+		for i := range ledger.KeptRemoved + 1 {
 			deployEmpty(fmt.Sprint("branch", i))
 		}
 

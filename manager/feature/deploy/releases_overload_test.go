@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/canary"
+	"skein/manager/feature/deploy/ledger"
 	"skein/test/lib/tier"
 )
 
@@ -197,5 +198,5 @@ func (r limitedRelease) play(q *queueingProxies, seed uint64) {
 	time.Sleep(time.Until(begins))
 
 	d := q.deploy(shop(r.layout("v2")...), r.want, r.says...)
-	q.Logf("%s after %v: %s", d.State, d.Ended.Sub(d.Started), encode(d.Cause))
+	q.Logf("%s after %v: %s", d.State, d.Ended.Sub(d.Started), ledger.Encode(d.Cause))
 }

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 	"skein/manager/store/previewstate"
@@ -42,7 +43,7 @@ func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.S
 	var lastRevision uint64
 	_ = s.Store.View(func(tx store.ReadTx) {
 		// A record that does not decode holds no volume, so it needs no release.
-		_ = store.Try(func() { lastRevision = stacks.Get(tx, r.Ref).Value.latest() })
+		_ = store.Try(func() { lastRevision = ledger.Stacks.Get(tx, r.Ref).Value.Latest() })
 	})
 
 	outcome, err := removal.Run(ctx, s.Env)
@@ -67,8 +68,8 @@ func (r Removal) describe(tx store.ReadTx, removedTogether []string, author api.
 		return
 	}
 
-	removed := capture(tx, r.Stack)
-	for _, id := range keys(removed.Data) {
+	removed := ledger.Capture(tx, r.Stack)
+	for _, id := range ledger.SortedKeys(removed.Data) {
 		d := tx.Dependency(id)
 		if r.keeps(tx, d) {
 			out.SecretsKept = append(out.SecretsKept, d.Name)
@@ -99,8 +100,8 @@ func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 		return nil // Everything that is in no stack would match.
 	}
 	var list []endpoint.StackObject
-	for _, svc := range servicesAndOneOffs(tx, r.Stack) {
-		list = append(list, endpoint.StackObject{Kind: kindService, Name: svc.Name, ID: svc.Id})
+	for _, svc := range ledger.ServicesAndOneOffs(tx, r.Stack) {
+		list = append(list, endpoint.StackObject{Kind: ledger.KindService, Name: svc.Name, ID: svc.Id})
 	}
 	slices.SortFunc(list, func(a, b endpoint.StackObject) int { return cmp.Compare(a.Name, b.Name) })
 	belongs := func(name string, labels map[string]string) bool {
@@ -123,7 +124,7 @@ func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 	}
 	for _, n := range tx.Networks() {
 		if belongs(n.Name, n.Labels) {
-			list = append(list, endpoint.StackObject{Kind: kindNetwork, Name: n.Name, ID: n.Id})
+			list = append(list, endpoint.StackObject{Kind: ledger.KindNetwork, Name: n.Name, ID: n.Id})
 		}
 	}
 	return list
@@ -139,7 +140,7 @@ func (r Removal) Run(ctx context.Context, env feature.Env) (endpoint.StackRemova
 	ordered, cancel := context.WithTimeout(ctx, dependantsWait)
 	defer cancel()
 	var gone []*store.Service // in earlier rounds
-	for conflicts := 0; conflicts < maxAttempts; {
+	for conflicts := 0; conflicts < ledger.MaxAttempts; {
 		if err := ctx.Err(); err != nil {
 			return outcome, err
 		}
@@ -188,7 +189,7 @@ func (r Removal) Run(ctx context.Context, env feature.Env) (endpoint.StackRemova
 }
 
 func lockAgainstRemoval(tx store.ReadTx, name string) error {
-	if lock := stacks.Get(tx, name).Value.Lock; lock != nil {
+	if lock := ledger.Stacks.Get(tx, name).Value.Lock; lock != nil {
 		return errkind.Conflict("%s", lock.AgainstRemoval(name))
 	}
 	return nil
@@ -215,7 +216,7 @@ func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Servic
 		if !round.takes(o.ID) {
 			continue
 		}
-		if o.Kind != kindService {
+		if o.Kind != ledger.KindService {
 			steps = append(steps, removalStep{changes: []*api.Change{unchanged}})
 		}
 		last := &steps[len(steps)-1]
@@ -227,29 +228,29 @@ func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Servic
 
 // endDeploy ends a deploy in progress, whose next step or rollback would create services again.
 func (r Removal) endDeploy(tx store.ReadTx) []*api.Change {
-	writes := &collector{ReadTx: tx}
+	writes := &ledger.Collector{ReadTx: tx}
 	undecodable := store.Try(func() {
-		if last := loadLatest(tx, r.Stack); last != nil && !last.State.Done() {
-			last.end(writes, project.Failed, &project.Cause{Message: "the stack was removed by " + r.Author})
-			last.save(writes)
+		if last := ledger.LoadLatest(tx, r.Stack); last != nil && !last.State.Done() {
+			last.End(writes, project.Failed, &project.Cause{Message: "the stack was removed by " + r.Author})
+			last.Save(writes)
 		}
 	})
 	if undecodable != nil {
 		return nil // Such a deploy takes no further step either.
 	}
-	return writes.changes
+	return writes.Changes
 }
 
 // keepGates leaves the passwords and allowlists of routes to the next deploy, which will serve the same data again.
 func (r Removal) keepGates(tx store.ReadTx) []*api.Change {
-	writes := &collector{ReadTx: tx}
+	writes := &ledger.Collector{ReadTx: tx}
 	// A document that does not decode must not keep a stack from being removed.
 	_ = store.Try(func() {
-		if current := capture(tx, r.Stack); r.Stack != "" && len(current.Services) > 0 {
-			noteRoutes(writes, r.Stack, current, false)
+		if current := ledger.Capture(tx, r.Stack); r.Stack != "" && len(current.Services) > 0 {
+			ledger.NoteRoutes(writes, r.Stack, current, false)
 		}
 	})
-	return writes.changes
+	return writes.Changes
 }
 
 // keepBackups leaves the backup settings with the volumes, which stay. Services of earlier rounds still have their say.
@@ -257,23 +258,23 @@ func (r Removal) keepBackups(tx store.ReadTx, gone []*store.Service) []*api.Chan
 	if r.Stack == "" {
 		return nil
 	}
-	return volumes.LeaveSettings(tx, append(servicesOf(tx, r.Stack), gone...)...)
+	return volumes.LeaveSettings(tx, append(ledger.ServicesOf(tx, r.Stack), gone...)...)
 }
 
 func (r Removal) deletionOf(tx store.ReadTx, o endpoint.StackObject, setsAside bool) []*api.Change {
 	switch o.Kind {
-	case kindService:
+	case ledger.KindService:
 		return []*api.Change{{Kind: &api.Change_DeleteService{DeleteService: o.ID}}}
-	case kindNetwork:
+	case ledger.KindNetwork:
 		return []*api.Change{{Kind: &api.Change_DeleteNetwork{DeleteNetwork: o.ID}}}
 	}
 
-	writes := &collector{ReadTx: tx}
+	writes := &ledger.Collector{ReadTx: tx}
 	d := tx.Dependency(o.ID)
 	if d == nil { // An earlier removal has set it aside.
 		aside, _ := versions.FindAside(tx, r.Stack, o.Kind, o.Name)
 		aside.Discard(writes)
-		return writes.changes
+		return writes.Changes
 	}
 
 	if setsAside {
@@ -282,5 +283,5 @@ func (r Removal) deletionOf(tx store.ReadTx, o endpoint.StackObject, setsAside b
 		versions.Forget(writes, d)
 	}
 	writes.Add(&api.Change{Kind: &api.Change_DeleteDependency{DeleteDependency: &api.DependencyRef{Kind: o.Kind, Id: o.ID}}})
-	return writes.changes
+	return writes.Changes
 }

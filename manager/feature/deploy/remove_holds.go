@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -24,13 +25,13 @@ func VolumesOfOtherStacks(tx store.ReadTx, except string) map[string][]string {
 		}
 	}
 
-	for _, name := range stacks.Names(tx, "") {
+	for _, name := range ledger.Stacks.Names(tx, "") {
 		if name == except {
 			continue
 		}
 		// A history that does not decode offers no rollback, and must not keep other stacks from being removed.
 		_ = store.Try(func() {
-			if len(servicesOf(tx, name)) == 0 {
+			if len(ledger.ServicesOf(tx, name)) == 0 {
 				mounted[name] = append(mounted[name], volumesOfRemovedStack(tx, name)...)
 			}
 		})
@@ -40,19 +41,19 @@ func VolumesOfOtherStacks(tx store.ReadTx, except string) map[string][]string {
 
 // volumesOfRemovedStack returns those of the revision that a rollback brings back, and of the deploys that have failed since.
 func volumesOfRemovedStack(tx store.ReadTx, name string) (names []string) {
-	st := stacks.Get(tx, name).Value
-	if st.PurgedAt == st.latest() {
+	st := ledger.Stacks.Get(tx, name).Value
+	if st.PurgedAt == st.Latest() {
 		return nil
 	}
 
 	for _, number := range slices.Backward(st.Revisions) {
 		id := project.ID(name, number)
-		services := revisions.Get(tx, id).Value.Services
+		services := ledger.Revisions.Get(tx, id).Value.Services
 		for _, svc := range services {
 			names = append(names, mountedVolumes(svc.ID, svc.Spec)...)
 		}
 
-		if rec := load(tx, id); rec != nil && rec.isGood() && len(services) > 0 {
+		if rec := ledger.Load(tx, id); rec != nil && rec.IsGood() && len(services) > 0 {
 			break
 		}
 	}
@@ -89,10 +90,10 @@ func (s *server) releaseVolumes(ctx context.Context, name string, revision uint6
 	}
 
 	return s.update(ctx, func(tx store.WriteTx) error {
-		doc := stacks.Get(tx, name)
-		if doc.Value.latest() == revision && doc.Value.PurgedAt != revision {
+		doc := ledger.Stacks.Get(tx, name)
+		if doc.Value.Latest() == revision && doc.Value.PurgedAt != revision {
 			doc.Value.PurgedAt = revision
-			tx.Add(stacks.Expect(name, doc.Version), stacks.Put(name, doc.Value))
+			tx.Add(ledger.Stacks.Expect(name, doc.Version), ledger.Stacks.Put(name, doc.Value))
 		}
 		return nil
 	})

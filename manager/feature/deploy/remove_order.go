@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skein/manager/feature"
-	"skein/manager/orchestrator"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 )
@@ -31,7 +31,7 @@ func (r Removal) nextRound(tx store.ReadTx, ordered bool) removalRound {
 	}
 	var services []*store.Service
 	if r.Stack != "" { // Otherwise everything that is in no stack would match.
-		services = servicesAndOneOffs(tx, r.Stack)
+		services = ledger.ServicesAndOneOffs(tx, r.Stack)
 	}
 	needed := graph.NeededBy(services)
 	round := removalRound{last: true}
@@ -56,18 +56,8 @@ func (r removalRound) takes(objectID string) bool {
 func (r removalRound) awaitDependants(ctx context.Context, state *store.Store) {
 	ended := func(tx store.ReadTx) bool {
 		return !slices.ContainsFunc(r.dependants, func(svc *store.Service) bool {
-			return LiveTasks(tx, svc) > 0
+			return ledger.LiveTasks(tx, svc) > 0
 		})
 	}
 	_ = feature.Await(ctx, state, ended, store.KindTask, store.KindNode) // The removal goes on either way.
-}
-
-// LiveTasks counts those of a service that have yet to end. A node that is marked down is not waited for.
-func LiveTasks(tx store.ReadTx, svc *store.Service) (live int) {
-	for _, t := range tx.TasksByService(svc.Id) {
-		if t.Live() && !orchestrator.OnDownNode(tx, t) {
-			live++
-		}
-	}
-	return live
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
@@ -23,10 +24,10 @@ type dataName struct{ kind, name string }
 // a rollback would otherwise start older code on the data.
 func (r Removal) keepHandUpdates(ctx context.Context, state *store.Store) error {
 	return state.UpdateRetrying(ctx, func(tx store.WriteTx) error {
-		writes := &collector{ReadTx: tx}
+		writes := &ledger.Collector{ReadTx: tx}
 		// A history that does not decode must not keep a stack from being removed.
 		if store.Try(func() { r.storeHandUpdates(writes) }) == nil {
-			tx.Add(writes.changes...)
+			tx.Add(writes.Changes...)
 		}
 		return nil
 	})
@@ -36,16 +37,16 @@ func (r Removal) storeHandUpdates(tx store.WriteTx) {
 	if r.purges(tx) {
 		return
 	}
-	doc := stacks.Get(tx, r.Stack)
-	last := loadLatest(tx, r.Stack)
+	doc := ledger.Stacks.Get(tx, r.Stack)
+	last := ledger.LoadLatest(tx, r.Stack)
 	// A deploy in progress has to stay the newest record until the removal has ended it.
 	if last == nil || !last.State.Done() || doc.Value.Lock != nil {
 		return
 	}
 
-	if numbers := storeUpdates(tx, r.Stack, "the stack was removed by "+r.Author, time.Now().UTC()); numbers != nil {
+	if numbers := ledger.StoreUpdates(tx, r.Stack, "the stack was removed by "+r.Author, time.Now().UTC()); numbers != nil {
 		doc.Value.Revisions = append(doc.Value.Revisions, numbers...)
-		tx.Add(stacks.Expect(r.Stack, doc.Version), stacks.Put(r.Stack, doc.Value))
+		tx.Add(ledger.Stacks.Expect(r.Stack, doc.Version), ledger.Stacks.Put(r.Stack, doc.Value))
 	}
 }
 
@@ -61,9 +62,9 @@ func (r Removal) dataToSetAside(tx store.ReadTx) (needed map[dataName]bool) {
 // dataOfRevisions returns the secrets and configs of the services in a stack's history.
 func dataOfRevisions(tx store.ReadTx, stack string) map[dataName]bool {
 	used := map[dataName]bool{}
-	for _, rec := range history(tx, stack) {
-		for _, svc := range revisions.Get(tx, rec.ID).Value.Services {
-			eachData(svc.Spec, func(kind, name string, _ *string) { used[dataName{kind, name}] = true })
+	for _, rec := range ledger.History(tx, stack) {
+		for _, svc := range ledger.Revisions.Get(tx, rec.ID).Value.Services {
+			ledger.EachData(svc.Spec, func(kind, name string, _ *string) { used[dataName{kind, name}] = true })
 		}
 	}
 	return used
@@ -88,16 +89,16 @@ func (r *request) includeRemovedData(tx store.ReadTx) error {
 			r.stack, r.returnsTo.Revision, inProject)
 	}
 
-	missing := map[string]data{} // by id
+	missing := map[string]ledger.Data{} // by id
 	for _, s := range r.Services {
-		eachData(r.earlier.Services[s.Spec.Name].Spec, func(kind, name string, id *string) {
+		ledger.EachData(r.earlier.Services[s.Spec.Name].Spec, func(kind, name string, id *string) {
 			if own, isOwn := r.earlier.Data[*id]; isOwn && !dataExists(tx, kind, name) {
 				missing[*id] = own
 			}
 		})
 	}
 
-	for _, id := range keys(missing) {
+	for _, id := range ledger.SortedKeys(missing) {
 		d := missing[id]
 		aside, found := versions.FindAside(tx, r.stack, d.Kind, d.Name)
 		if !found {
@@ -117,8 +118,8 @@ func (r *request) includeRemovedData(tx store.ReadTx) error {
 }
 
 // bringBackData plans the secrets and configs of includeRemovedData, and returns their versions by id.
-func (p *planner) bringBackData(ctx context.Context) (map[string]data, error) {
-	returned := map[string]data{}
+func (p *planner) bringBackData(ctx context.Context) (map[string]ledger.Data, error) {
+	returned := map[string]ledger.Data{}
 	for i, list := range [][]swarm.SecretSpec{p.Secrets, p.Configs} {
 		kind := []string{store.KindSecret, store.KindConfig}[i]
 		for _, spec := range list {
@@ -127,7 +128,7 @@ func (p *planner) bringBackData(ctx context.Context) (map[string]data, error) {
 				if !found {
 					return errChanged(p.stack)
 				}
-				returned[aside.ID] = data{kind, spec.Name, versions.Current(tx, aside.ID)}
+				returned[aside.ID] = ledger.Data{Kind: kind, Name: spec.Name, Version: versions.Current(tx, aside.ID)}
 				aside.BringBack(tx)
 				return nil
 			})
@@ -151,7 +152,7 @@ func (p *planner) recordReturn(ctx context.Context) error {
 		return nil
 	}
 	return p.write(ctx, func(tx store.WriteTx) error {
-		tx.Add(volumes.Open(tx, nil).RecordFile(p.stack, p.earlier.allSpecs()))
+		tx.Add(volumes.Open(tx, nil).RecordFile(p.stack, p.earlier.AllSpecs()))
 		return nil
 	})
 }

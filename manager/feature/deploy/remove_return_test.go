@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/webhook"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
@@ -30,7 +31,7 @@ func (c *cluster) playWithRemovals(script string) {
 			c.must(c.control.RemoveDependency(c.Context(), &api.DependencyRequest{Kind: store.KindSecret, Ref: "shop_key"}))
 		case "docker-create-secret":
 			spec := swarm.SecretSpec{Annotations: named("key"), Data: []byte("by hand")}
-			c.must(c.control.CreateDependency(c.Context(), &api.DependencyRequest{Kind: store.KindSecret, SpecJson: encode(spec)}))
+			c.must(c.control.CreateDependency(c.Context(), &api.DependencyRequest{Kind: store.KindSecret, SpecJson: ledger.Encode(spec)}))
 		case "rollback-to-1":
 			c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{To: 1}), project.Succeeded)
 		default:
@@ -138,7 +139,7 @@ func TestWhatIsSaidBeforeARemoval(t *testing.T) {
 
 				got := ask[project.Stack](c, "GET /skein/stacks/{id}", "shop?removing=shop"+test.query, nil)
 				if got.Removable != test.removable || !slices.Equal(got.SecretsKept, test.kept) || !slices.Equal(got.SecretsLost, test.lost) {
-					c.Errorf("got %s", encode(got))
+					c.Errorf("got %s", ledger.Encode(got))
 				}
 			})
 		})
@@ -159,7 +160,7 @@ func TestARemovedStackReturnsWhole(t *testing.T) {
 		c.deploy(version("2"), project.Succeeded)
 
 		if outcome := ask[endpoint.StackRemoval](c, removeRoute, "shop", nil); !outcome.CanRollBack {
-			c.Errorf("no way back: %s", encode(outcome))
+			c.Errorf("no way back: %s", ledger.Encode(outcome))
 		}
 		c.elect()
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded, "Creating file ./conf", "Creating config shop_motd")

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -21,7 +22,7 @@ func (c *cluster) removeShop(removed, left int) {
 	var stored []endpoint.StackObject
 	c.store.View(func(tx store.ReadTx) { stored = Removal{Stack: "shop"}.Objects(tx) })
 	if len(outcome.Removed) != removed || len(outcome.Left) != left || len(stored) != left {
-		c.Fatalf("want %d removed and %d left: %s; the store has %v", removed, left, encode(outcome), stored)
+		c.Fatalf("want %d removed and %d left: %s; the store has %v", removed, left, ledger.Encode(outcome), stored)
 	}
 }
 
@@ -30,7 +31,7 @@ func (c *cluster) purgeShop(removed int) {
 	c.Helper()
 	outcome := ask[endpoint.StackRemoval](c, removeRoute, "shop?purge=1", nil)
 	if len(outcome.Removed) != removed || len(outcome.Left) > 0 || outcome.CanRollBack {
-		c.Fatalf("want %d removed, and no way back: %s", removed, encode(outcome))
+		c.Fatalf("want %d removed, and no way back: %s", removed, ledger.Encode(outcome))
 	}
 }
 
@@ -54,7 +55,7 @@ func TestRemovalRespectsTheLock(t *testing.T) {
 func TestRemovalCanBeRepeated(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(withSecret(shop(app("web", "v1", usesKey)), "sesame"), project.Succeeded)
-		outsider := clone(c.service("web").Spec)
+		outsider := ledger.Clone(c.service("web").Spec)
 		outsider.Name, outsider.Labels = "shop_outsider", nil
 		c.send(project.Service{Spec: *outsider})
 		c.removeShop(1, 1)

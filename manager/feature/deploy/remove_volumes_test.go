@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -48,7 +49,7 @@ func TestWhichVolumesAStackDeclaresExternal(t *testing.T) {
 				}
 
 				c.store.View(func(tx store.ReadTx) {
-					if got := ExternalVolumes(tx, "shop"); slices.Contains(got, "pg") != test.want {
+					if got := ledger.ExternalVolumes(tx, "shop"); slices.Contains(got, "pg") != test.want {
 						c.Errorf("got %q", got)
 					}
 				})
@@ -64,12 +65,12 @@ func TestAnExternalVolumeOutlastsManyRemovedStacks(t *testing.T) {
 		c.deploy(shop(app("db", "v1", waysToMount["external"], on("n1"))), project.Succeeded)
 		c.removeShop(1, 0)
 
-		for i := range 2 * keptRemoved {
+		for i := range 2 * ledger.KeptRemoved {
 			c.await(ask[project.Deploy](c, post+"apply", fmt.Sprint("branch", i), shop()), project.Succeeded)
 		}
 
 		c.store.View(func(tx store.ReadTx) {
-			if got := ExternalVolumes(tx, "shop"); !slices.Contains(got, "pg") {
+			if got := ledger.ExternalVolumes(tx, "shop"); !slices.Contains(got, "pg") {
 				c.Errorf("got %q", got)
 			}
 		})

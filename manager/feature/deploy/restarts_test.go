@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 )
 
 // forceUpdate restarts a service, and changes what the options say.
 func (c *cluster) forceUpdate(name string, options ...option) {
 	c.Helper()
-	next := project.Service{Spec: *clone(c.service(name).Spec)}
+	next := project.Service{Spec: *ledger.Clone(c.service(name).Spec)}
 	next.Spec.TaskTemplate.ForceUpdate++
 	for _, change := range options {
 		change(&next)

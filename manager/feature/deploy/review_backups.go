@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/moby/moby/api/types/mount"
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/api/backup"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/volumes"
 )
 
@@ -33,10 +31,10 @@ func (c *Change) uncoveredDataRisks() (risks []project.Risk) {
 }
 
 // uncoveredData returns the advice for each volume or path of a revision that no backup can have, unless it is meant to have none.
-func (c *Change) uncoveredData(catalog *volumes.Catalog, r revision) map[string]string {
+func (c *Change) uncoveredData(catalog *volumes.Catalog, r ledger.Revision) map[string]string {
 	advice := map[string]string{}
-	for _, spec := range r.allSpecs() {
-		for _, m := range mountsOfSpec(spec) {
+	for _, spec := range r.AllSpecs() {
+		for _, m := range ledger.MountsOfSpec(spec) {
 			storage := volume.StorageOf(m)
 			fix := c.howToCover(catalog, storage)
 			if fix != "" && !storage.ReadOnly && !volumes.IsDispensable(spec, storage, m.Target) {
@@ -45,7 +43,7 @@ func (c *Change) uncoveredData(catalog *volumes.Catalog, r revision) map[string]
 		}
 	}
 
-	for _, spec := range r.allSpecs() {
+	for _, spec := range r.AllSpecs() {
 		for name, settings := range backup.SettingsByVolume(spec.Labels) {
 			if settings.IsOff() {
 				delete(advice, name)
@@ -78,13 +76,6 @@ func (c *Change) howToCover(catalog *volumes.Catalog, storage volume.Storage) st
 		}
 	}
 	return ""
-}
-
-func mountsOfSpec(spec *swarm.ServiceSpec) []mount.Mount {
-	if container := spec.TaskTemplate.ContainerSpec; container != nil {
-		return container.Mounts
-	}
-	return nil
 }
 
 // ofBackups returns the rule for a code of package backups, which alone reads policies and targets.

@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -25,8 +26,8 @@ type Change struct {
 	Cluster store.ReadTx
 	// Before is the stack as it runs, and Target as it would. Former is Before, or else the last revision of a removed stack, whose data
 	// is still there.
-	Former, Before, Target revision
-	Steps                  []*step
+	Former, Before, Target ledger.Revision
+	Steps                  []*ledger.Step
 	Plan                   *project.Plan
 
 	Facts
@@ -70,7 +71,7 @@ type Reader interface {
 
 // targetSpecs returns those of Target, by name.
 func (c *Change) targetSpecs() (specs []*swarm.ServiceSpec) {
-	for _, name := range keys(c.Target.Services) {
+	for _, name := range ledger.SortedKeys(c.Target.Services) {
 		specs = append(specs, c.Target.Services[name].Spec)
 	}
 	return specs

@@ -7,9 +7,9 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -66,12 +66,7 @@ func constraintsTakeOffline(tx store.ReadTx, spec *swarm.ServiceSpec) bool {
 	if !publishes && !route.IsRouted(have.Spec) {
 		return false
 	}
-	return slices.ContainsFunc(tx.TasksByService(have.Id), keepsRunning)
-}
-
-// keepsRunning reports whether a task runs, and has not been told to stop.
-func keepsRunning(t *store.Task) bool {
-	return t.State == api.TaskRunning && t.Desired <= api.TaskRunning
+	return slices.ContainsFunc(tx.TasksByService(have.Id), ledger.KeepsRunning)
 }
 
 func sortedConstraints(spec *swarm.ServiceSpec) []string {

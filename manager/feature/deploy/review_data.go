@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -57,7 +58,7 @@ func (c *Change) renamedSinceRemoval() (names []string) {
 		}
 	}
 
-	for _, name := range keys(c.Written) {
+	for _, name := range ledger.SortedKeys(c.Written) {
 		if _, returns := c.Target.Services[name]; !returns && added[repositoryOf(former[name].Spec)] {
 			names = append(names, name)
 		}
@@ -116,7 +117,7 @@ func (c *Change) replacementRisks(catalog *volumes.Catalog, svc *store.Service) 
 // bindsCheckoutAt reports whether a service has the whole project at a path. Who deploys each release from a new folder means that one.
 func (c *Change) bindsCheckoutAt(spec *swarm.ServiceSpec, target string) bool {
 	return slices.ContainsFunc(c.Project.Binds, func(b project.Bind) bool {
-		isThere := func(m mount.Mount) bool { return sourceIs(b.Source)(m) && path.Clean(m.Target) == target }
-		return isWholeProject(b) && slices.ContainsFunc(bindsOf(spec), isThere)
+		isThere := func(m mount.Mount) bool { return ledger.SourceIs(b.Source)(m) && path.Clean(m.Target) == target }
+		return isWholeProject(b) && slices.ContainsFunc(ledger.BindsOf(spec), isThere)
 	})
 }

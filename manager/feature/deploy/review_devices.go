@@ -6,13 +6,14 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // changedDeviceRisks finds the volumes with o=bind that would not mount the folder that their file newly names.
 func (c *Change) changedDeviceRisks() (risks []project.Risk) {
-	before := c.Before.boundFolders()
+	before := boundFoldersOf(c.Before)
 
-	for name, folder := range c.Target.boundFolders() {
+	for name, folder := range boundFoldersOf(c.Target) {
 		former, wasBound := before[name]
 
 		switch {
@@ -29,10 +30,10 @@ func (c *Change) changedDeviceRisks() (risks []project.Risk) {
 	return risks
 }
 
-// boundFolders returns the folder of each volume with o=bind, by the volume's name.
-func (r revision) boundFolders() map[string]string {
+// boundFoldersOf returns the folder of each volume with o=bind, by the volume's name.
+func boundFoldersOf(r ledger.Revision) map[string]string {
 	folders := map[string]string{}
-	for _, name := range keys(r.Services) {
+	for _, name := range ledger.SortedKeys(r.Services) {
 		spec := r.Services[name].Spec
 		if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
 			continue

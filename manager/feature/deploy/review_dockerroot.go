@@ -4,6 +4,7 @@ import (
 	"path"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 const (
@@ -13,8 +14,8 @@ const (
 
 // DockerRootBinds names the binds that look into Docker's data directory.
 func DockerRootBinds(c *Change, to Reader) {
-	for _, name := range keys(c.Target.Services) {
-		for _, m := range bindsOf(c.Target.Services[name].Spec) {
+	for _, name := range ledger.SortedKeys(c.Target.Services) {
+		for _, m := range ledger.BindsOf(c.Target.Services[name].Spec) {
 			source := path.Clean(m.Source)
 			if project.Within(source, dockerRoot) {
 				to.NoticeAbout(project.Warns, name, source+" is in Docker's data directory, where Skein itself writes nothing. "+dockerRootAdvice(source))

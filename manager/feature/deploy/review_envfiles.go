@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
@@ -103,11 +104,11 @@ func describeOwner(owners []string, user *api.User) string {
 func fileOwners(tx store.ReadTx, stack string, newly project.NewEnvFiles) map[string][]string {
 	others := map[string]bool{}
 	for _, svc := range neighboursOf(tx, stack, "") {
-		others[stackOf(svc.Spec)] = true
+		others[ledger.StackOf(svc.Spec)] = true
 	}
 
 	owners := map[string][]string{}
-	for _, other := range keys(others) {
+	for _, other := range ledger.SortedKeys(others) {
 		inputs := appvars.SourceAt(tx, other, appvars.AfterAllRevisions).Inputs
 		if inputs.Project != newly.Project {
 			continue

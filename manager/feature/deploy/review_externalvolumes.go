@@ -8,6 +8,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/spelling"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -18,7 +19,7 @@ func (c *Change) unknownVolumeRisks() (risks []project.Risk) {
 		return nil
 	}
 
-	before, after := volumeUses(c.Before.allSpecs()...), volumeUses(c.Target.allSpecs()...)
+	before, after := volumeUses(c.Before.AllSpecs()...), volumeUses(c.Target.AllSpecs()...)
 	catalog := volumes.Open(c.Cluster, nil)
 
 	for _, name := range slices.Compact(createdEmpty(c.Plan.Volumes)) {
@@ -40,7 +41,7 @@ func (c *Change) unknownVolumeRisks() (risks []project.Risk) {
 // isMountedByOthers reports whether a service outside the stack has a volume. It may have declared a driver, or not have started yet.
 func (c *Change) isMountedByOthers(name string) bool {
 	return slices.ContainsFunc(c.Cluster.Services(), func(svc *store.Service) bool {
-		return stackOf(svc.Spec) != c.Stack && volumeUses(svc.Spec)[name].mounted
+		return ledger.StackOf(svc.Spec) != c.Stack && volumeUses(svc.Spec)[name].mounted
 	})
 }
 

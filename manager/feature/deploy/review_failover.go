@@ -5,14 +5,15 @@ import (
 
 	"skein/manager/api/health"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/survival"
 	"skein/manager/store"
 )
 
 // AbleToFailOver returns the ids of those services of a revision that can fail over.
-func AbleToFailOver(tx store.ReadTx, r revision) (able []string) {
+func AbleToFailOver(tx store.ReadTx, r ledger.Revision) (able []string) {
 	var ids []string
-	for _, name := range keys(r.Services) {
+	for _, name := range ledger.SortedKeys(r.Services) {
 		ids = append(ids, r.Services[name].ID)
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/variables"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // keptSwitchRisks finds a hook that would run with a switch from the shell of an earlier deploy, such as RESEED=1. Any other value
@@ -16,7 +17,7 @@ func (c *Change) keptSwitchRisks() (risks []project.Risk) {
 		return nil
 	}
 
-	app := emptyApp(*c.Project.Source)
+	app := ledger.EmptyApp(*c.Project.Source)
 	for name, svc := range c.Target.Services {
 		app.Services[name] = svc.Spec
 	}
@@ -24,7 +25,7 @@ func (c *Change) keptSwitchRisks() (risks []project.Risk) {
 
 	for _, st := range c.Steps {
 		spec := app.Services[st.Name]
-		if hookOf(spec) == "" || st.Action == "" {
+		if ledger.HookOf(spec) == "" || st.Action == "" {
 			continue
 		}
 
@@ -64,15 +65,15 @@ func keptSwitches(app variables.App) (names []string) {
 
 // hasRunWithKept reports whether a hook has run with the kept value of a variable since somebody last gave one. Then it is no change.
 func (c *Change) hasRunWithKept(hook, variable string) bool {
-	for _, rec := range history(c.Cluster, c.Stack) {
-		source := sources.Get(c.Cluster, rec.ID).Value
+	for _, rec := range ledger.History(c.Cluster, c.Stack) {
+		source := ledger.Sources.Get(c.Cluster, rec.ID).Value
 		if rec.Source != project.FromProject || rec.State == project.RolledBack || source.Deploy == "" {
 			continue
 		}
 		if !slices.Contains(source.Kept, variable) {
 			return false
 		}
-		if st := rec.step(hook); st != nil && st.Action != "" {
+		if st := rec.Step(hook); st != nil && st.Action != "" {
 			return true
 		}
 	}

@@ -6,12 +6,13 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // lostHostRisks finds a deploy that takes all hosts from a stack. Two projects of the same name often both have a "web" and a "db",
 // but hardly one host.
 func (c *Change) lostHostRisks() []project.Risk {
-	before, after := c.Before.hosts(), c.Target.hosts()
+	before, after := routedHosts(c.Before), routedHosts(c.Target)
 	before = slices.DeleteFunc(before, func(host string) bool { return host == route.AnyHost }) // It says nothing about the project.
 
 	keepsOne := func(host string) bool {
@@ -33,18 +34,18 @@ func (c *Change) lostHostRisks() []project.Risk {
 
 // hasNeverServed reports whether all deploys of the stack have failed, and no task runs behind its hosts.
 func (c *Change) hasNeverServed() bool {
-	deploys := history(c.Cluster, c.Stack)
-	hasSucceeded := slices.ContainsFunc(deploys, func(rec *record) bool { return rec.State == project.Succeeded })
+	deploys := ledger.History(c.Cluster, c.Stack)
+	hasSucceeded := slices.ContainsFunc(deploys, func(rec *ledger.Record) bool { return rec.State == project.Succeeded })
 	return len(deploys) > 0 && !hasSucceeded && !c.ServesRoutes
 }
 
-// hosts returns those of all routes, in order.
-func (r revision) hosts() []string {
+// routedHosts returns those of all routes, in order.
+func routedHosts(r ledger.Revision) []string {
 	hosts := map[string]bool{}
-	for _, spec := range r.allSpecs() {
+	for _, spec := range r.AllSpecs() {
 		for _, served := range route.LenientOf(spec.Labels) {
 			hosts[served.Host] = true
 		}
 	}
-	return keys(hosts)
+	return ledger.SortedKeys(hosts)
 }

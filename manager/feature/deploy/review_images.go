@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // borrowedImageRisks finds a service that would get a build of another copy of the app. In a file without "name", nothing tells the
@@ -15,11 +16,11 @@ func (c *Change) borrowedImageRisks() (risks []project.Risk) {
 		return nil
 	}
 
-	others := imagesOfOtherStacks(c.Cluster, c.Stack)
+	others := ledger.ImagesOfOtherStacks(c.Cluster, c.Stack)
 
 	for name, svc := range c.Target.Services {
-		image := imageIn(svc)
-		if slices.Contains(c.Project.Source.Built, name) || image == imageIn(c.Before.Services[name]) {
+		image := ledger.ImageIn(svc)
+		if slices.Contains(c.Project.Source.Built, name) || image == ledger.ImageIn(c.Before.Services[name]) {
 			continue
 		}
 		for _, other := range others {
@@ -29,20 +30,20 @@ func (c *Change) borrowedImageRisks() (risks []project.Risk) {
 	return risks
 }
 
-func (c *Change) borrowedFrom(service, image string, other stackImages) (risks []project.Risk) {
+func (c *Change) borrowedFrom(service, image string, other ledger.StackImages) (risks []project.Risk) {
 	repository := project.Repository(image)
-	counterpart := func(name string) string { return other.stack + strings.TrimPrefix(name, c.Stack) }
+	counterpart := func(name string) string { return other.Stack + strings.TrimPrefix(name, c.Stack) }
 
 	// Two checkouts can give a project two names. The same service with the same image also marks a copy of the app.
-	isCopy := other.isOfProject(*c.Project.Source) || project.Repository(other.images[counterpart(service)]) == repository
+	isCopy := other.IsOfProject(*c.Project.Source) || project.Repository(other.Images[counterpart(service)]) == repository
 	if !isCopy || !strings.HasPrefix(image+"@", repository+":latest@") {
 		return nil
 	}
 
 	for _, builder := range c.Project.Source.Built {
 		key := strings.TrimPrefix(builder, c.Stack+"_")
-		isBuiltThere := slices.Contains(other.source.Built, counterpart(builder)) && repository == project.DefaultImage(other.stack, key)
-		isBuiltHere := project.Repository(imageIn(c.Target.Services[builder])) == repository
+		isBuiltThere := slices.Contains(other.Source.Built, counterpart(builder)) && repository == project.DefaultImage(other.Stack, key)
+		isBuiltHere := project.Repository(ledger.ImageIn(c.Target.Services[builder])) == repository
 		if isBuiltThere && !isBuiltHere {
 			risks = append(risks, project.Risk{
 				Name:  repository,

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 )
@@ -20,7 +21,7 @@ import (
 func NetworkMoves(c *Change, to Reader) {
 	isRunning := func(t *store.Task) bool { return t.State == api.TaskRunning && t.Desired <= api.TaskRunning }
 
-	for _, name := range keys(c.Before.Services) {
+	for _, name := range ledger.SortedKeys(c.Before.Services) {
 		caller := c.Cluster.ServiceByName(name)
 		if caller == nil || caller.Job() || !slices.ContainsFunc(c.Cluster.TasksByService(caller.Id), isRunning) {
 			continue
@@ -34,7 +35,7 @@ func NetworkMoves(c *Change, to Reader) {
 // calledBy returns what a service depends on, and for a routed one the backends that the deploy's verdict assumes.
 func (c *Change) calledBy(caller *store.Service) []string {
 	wanted := c.Target.Services[caller.Name]
-	called := slices.Concat(dependson.Of(c.Cluster, c.Stack)[caller.Name], keys(wanted.DependsOn))
+	called := slices.Concat(dependson.Of(c.Cluster, c.Stack)[caller.Name], ledger.SortedKeys(wanted.DependsOn))
 	if !route.IsRouted(caller.Spec) {
 		return called
 	}
@@ -49,10 +50,10 @@ func (c *Change) calledBy(caller *store.Service) []string {
 }
 
 // finishedChange is the deploy as package answers sees it once every step is done.
-func finishedChange(stack string, steps []*step) answers.Change {
+func finishedChange(stack string, steps []*ledger.Step) answers.Change {
 	change := answers.Change{Stack: stack, Services: map[string]answers.Phase{}}
 	for _, st := range steps {
-		if st.stake().isResponsible() {
+		if st.Stake().IsResponsible() {
 			change.Services[st.Name] = answers.Done
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/knownport"
 	"skein/manager/api/project"
 	"skein/manager/control/check"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // PublicPort is the port of a database, broker or debugger that is deployed without an address.
@@ -41,7 +42,7 @@ func nameToAllow(port swarm.PortConfig) string {
 
 // openPortRisks refuses a new public port that leads past a route's password or allowlist.
 func (c *Change) openPortRisks() (risks []project.Risk) {
-	for _, spec := range c.Target.allSpecs() {
+	for _, spec := range c.Target.AllSpecs() {
 		for _, way := range check.OpenPorts(spec) {
 			if !wasOpen(c.Former, spec.Name, way.PortConfig) {
 				risks = append(risks, project.Risk{Name: nameToAllow(way.PortConfig), Cause: way.String(), Fix: `Remove that port, or put "127.0.0.1:" before it`})
@@ -52,11 +53,11 @@ func (c *Change) openPortRisks() (risks []project.Risk) {
 }
 
 // wasOpen reports whether everybody could already reach what a service's port leads to. A password that is added beside it opens nothing.
-func wasOpen(former revision, service string, port swarm.PortConfig) bool {
+func wasOpen(former ledger.Revision, service string, port swarm.PortConfig) bool {
 	hasSameTarget := func(old swarm.PortConfig) bool { return old.TargetPort == port.TargetPort }
 	isSamePort := func(old check.OpenPort) bool { return hostaddr.Key(old.PortConfig) == hostaddr.Key(port) }
 
-	for _, old := range former.allSpecs() {
+	for _, old := range former.AllSpecs() {
 		if old.Name == service && slices.ContainsFunc(check.PublicTCPPorts(old), hasSameTarget) {
 			return true
 		}

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store/previewstate"
 )
 
@@ -42,7 +43,7 @@ func OpenPreviews(c *Change, to Reader) {
 }
 
 func (c *Change) opensNewly(r openPreviewRoute) bool {
-	wasServed := len(protection.RoutesOf(c.Before.allSpecs()...).At(r.open.Address)) > 0
+	wasServed := len(protection.RoutesOf(c.Before.AllSpecs()...).At(r.open.Address)) > 0
 	return c.Intent.BringsFiles() && !wasServed
 }
 
@@ -52,8 +53,8 @@ func (c *Change) openPreviewRoutes() []openPreviewRoute {
 		return nil
 	}
 
-	production := protection.RoutesOf(capture(c.Cluster, preview.Of).allSpecs()...)
-	return findOpenPreviewRoutes(preview.Of, c.Stack, production, protection.RoutesOf(c.Target.allSpecs()...))
+	production := protection.RoutesOf(ledger.Capture(c.Cluster, preview.Of).AllSpecs()...)
+	return findOpenPreviewRoutes(preview.Of, c.Stack, production, protection.RoutesOf(c.Target.AllSpecs()...))
 }
 
 // findOpenPreviewRoutes takes the names of the two stacks, and their routes.

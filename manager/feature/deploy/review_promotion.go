@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
@@ -41,7 +42,7 @@ func (c *Change) failedReleaseRisks() []project.Risk {
 	}
 
 	isAtGoodCommit := good.Commit.ID != "" && c.Client.CheckoutCommit == good.Commit.ID
-	hasFailedEdits := haveDifferentFiles(*c.Project.Source, good) && !haveDifferentFiles(*c.Project.Source, tried) // which were never committed
+	hasFailedEdits := ledger.HaveDifferentFiles(*c.Project.Source, good) && !ledger.HaveDifferentFiles(*c.Project.Source, tried) // which were never committed
 	if isAtGoodCommit && !hasFailedEdits {
 		return nil
 	}
@@ -62,14 +63,14 @@ func (c *Change) failedReleaseRisks() []project.Risk {
 }
 
 // latestJudgedFiles returns the newest deploy of a stack that has brought files and has its verdict, or nil.
-func latestJudgedFiles(tx store.ReadTx, stack string) (*record, project.Source) {
-	for _, rec := range history(tx, stack) {
+func latestJudgedFiles(tx store.ReadTx, stack string) (*ledger.Record, project.Source) {
+	for _, rec := range ledger.History(tx, stack) {
 		if !rec.State.Done() && rec.State != project.RollingBack {
 			continue
 		}
 
 		// A rollback stores the files of an earlier deploy.
-		if source := sources.Get(tx, rec.ID).Value; source.Deploy == rec.ID {
+		if source := ledger.Sources.Get(tx, rec.ID).Value; source.Deploy == rec.ID {
 			return rec, source
 		}
 	}
@@ -101,7 +102,7 @@ func (c *Change) otherBuildRisks() (risks []project.Risk) {
 		return nil
 	}
 
-	for _, key := range keys(c.Release.Builds) {
+	for _, key := range ledger.SortedKeys(c.Release.Builds) {
 		build, running := c.Release.Builds[key], c.Release.Deployed.Builds[key]
 		isUnchanged := build.Image.Digest == running.Image.Digest && build.Asked == running.Asked
 		if isUnchanged {
@@ -127,7 +128,7 @@ type inputDifference struct {
 }
 
 func differingInputs(service string, asked, built project.BuildInputs) (differences []inputDifference) {
-	for _, name := range keys(asked.Args, built.Args) {
+	for _, name := range ledger.SortedKeys(asked.Args, built.Args) {
 		ours, theirs := asked.Args[name], built.Args[name]
 		differsOnlyInShell := theirs.Rest != "" && ours.Rest == theirs.Rest
 		if ours.Digest != theirs.Digest && !differsOnlyInShell {

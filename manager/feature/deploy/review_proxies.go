@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -38,7 +39,7 @@ func (c *Change) hiddenAppRisks() (risks []project.Risk) {
 		}
 
 		// Labels may be left over from another proxy, if the app has a way of its own to get requests.
-		needsProxy := !route.IsRouted(app.Spec) && len(publishedPorts(app.Spec)) == 0
+		needsProxy := !route.IsRouted(app.Spec) && len(ledger.PublishedPorts(app.Spec)) == 0
 		old := c.Former.Services[app.Name].Spec
 		if needsProxy && (old == nil || !announcesItself(old)) {
 			risks = append(risks, project.Risk{Name: app.Name, Cause: "service " + app.Name + " would have a task that is " + awayFromProxy, Fix: fixForHiddenApp})
@@ -49,7 +50,7 @@ func (c *Change) hiddenAppRisks() (risks []project.Risk) {
 
 // Sockets names the apps that a proxy may miss, and the services that watch only one node.
 func Sockets(c *Change, to Reader) {
-	hasApps := slices.ContainsFunc(servicesOf(c.Cluster, c.Stack), func(svc *store.Service) bool { return announcesItself(svc.Spec) })
+	hasApps := slices.ContainsFunc(ledger.ServicesOf(c.Cluster, c.Stack), func(svc *store.Service) bool { return announcesItself(svc.Spec) })
 
 	for _, svc := range c.composeServicesOnSeveralNodes() {
 		isNew := c.Before.Services[svc.Name].Spec == nil
@@ -63,7 +64,7 @@ func Sockets(c *Change, to Reader) {
 			continue
 		}
 
-		watches := readsSocket(svc.Spec) || slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(path.Dir(dockerSocket)))
+		watches := readsSocket(svc.Spec) || slices.ContainsFunc(ledger.BindsOf(svc.Spec), ledger.SourceIs(path.Dir(dockerSocket)))
 		seesAllNodes := svc.Spec.Mode.Global != nil || runsOnlyOnManagers(svc.Spec)
 		if watches && isNew && !hasApps && !seesAllNodes {
 			to.NoticeAbout(project.Warns, svc.Name, `docker.sock lists only the containers of one node, named SERVICE.SLOT.TASK. To watch all nodes, set "deploy: {mode: global}"`)
@@ -77,7 +78,7 @@ func (c *Change) composeServicesOnSeveralNodes() []*store.Service {
 		return nil
 	}
 
-	own := slices.DeleteFunc(servicesOf(c.Cluster, c.Stack), func(svc *store.Service) bool { return !project.ReadAsCompose(svc.Spec.Labels) })
+	own := slices.DeleteFunc(ledger.ServicesOf(c.Cluster, c.Stack), func(svc *store.Service) bool { return !project.ReadAsCompose(svc.Spec.Labels) })
 	slices.SortFunc(own, func(a, b *store.Service) int { return strings.Compare(a.Name, b.Name) })
 	return own
 }

@@ -8,12 +8,13 @@ import (
 	"skein/manager/api/protection"
 	"skein/manager/api/route"
 	"skein/manager/control/check"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // openSuccessorRisks is for a service that is renamed together with its host. It may as well be another site.
 func (c *Change) openSuccessorRisks() (risks []project.Risk) {
-	before := protection.RoutesOf(c.Before.allSpecs()...).With(formerRoutes(c.Cluster, c.Stack))
-	after := protection.RoutesOf(c.Target.allSpecs()...)
+	before := protection.RoutesOf(c.Before.AllSpecs()...).With(ledger.FormerRoutes(c.Cluster, c.Stack))
+	after := protection.RoutesOf(c.Target.AllSpecs()...)
 
 	for _, was := range before {
 		hasSuccessor := slices.ContainsFunc(after, func(r *protection.Route) bool {
@@ -38,11 +39,11 @@ func (c *Change) openSuccessorRisks() (risks []project.Risk) {
 // of its addresses opens nothing, so that passes.
 func (c *Change) openHostRisks() (risks []project.Risk) {
 	var served []route.Route
-	for _, spec := range c.Former.allSpecs() {
+	for _, spec := range c.Former.AllSpecs() {
 		served = append(served, route.OfSpec(spec)...)
 	}
 
-	for _, spec := range c.Target.allSpecs() {
+	for _, spec := range c.Target.AllSpecs() {
 		for _, way := range check.OpenAddresses(spec) {
 			wasServed := slices.ContainsFunc(served, func(r route.Route) bool { return r.Host == way.Host && r.Covers(way.Path) })
 			if !wasServed {

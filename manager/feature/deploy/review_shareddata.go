@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -21,8 +22,8 @@ func (c *Change) sharedVolumeRisks() (risks []project.Risk) {
 	}
 
 	change := c.asSeenByNeighbours()
-	before := volumeUses(c.Former.allSpecs()...)
-	for name, use := range volumeUses(c.Target.allSpecs()...) {
+	before := volumeUses(c.Former.AllSpecs()...)
+	for name, use := range volumeUses(c.Target.AllSpecs()...) {
 		if !use.written || !use.declared || before[name].written {
 			continue
 		}
@@ -48,8 +49,8 @@ func (c *Change) sharedFolderRisks() (risks []project.Risk) {
 
 	change := c.asSeenByNeighbours()
 	catalog := volumes.Open(c.Cluster, nil)
-	before := writtenPaths(c.Former.allSpecs()...)
-	for path, writers := range writtenPaths(c.Target.allSpecs()...) {
+	before := writtenPaths(c.Former.AllSpecs()...)
+	for path, writers := range writtenPaths(c.Target.AllSpecs()...) {
 		if before[path] != nil {
 			continue
 		}
@@ -70,7 +71,7 @@ func (c *Change) sharedFolderRisks() (risks []project.Risk) {
 func writtenPaths(specs ...*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	writers := map[string][]*swarm.ServiceSpec{}
 	for _, spec := range specs {
-		for _, m := range mountsOfSpec(spec) {
+		for _, m := range ledger.MountsOfSpec(spec) {
 			storage := volume.StorageOf(m)
 			path := storage.DataPath()
 			if path != "" && !volume.IsTemplate(path) && !volumes.IsDispensable(spec, storage, m.Target) {

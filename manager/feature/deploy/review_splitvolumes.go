@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -36,7 +37,7 @@ func (c *Change) splitVolumeRisks() (risks []project.Risk) {
 
 		for _, name := range g.volumes {
 			hosts := hostsOf(c.Cluster, users[name]...)
-			if len(users[name]) < 2 || len(hosts) < 2 || c.Former.keptApart(g, name) {
+			if len(users[name]) < 2 || len(hosts) < 2 || keptApart(c.Former, g, name) {
 				continue
 			}
 
@@ -53,11 +54,11 @@ func (c *Change) splitVolumeRisks() (risks []project.Risk) {
 }
 
 // keptApart reports whether several services of a revision share a volume of a group, with a placement that asks for several nodes.
-func (r revision) keptApart(g group, name string) bool {
+func keptApart(r ledger.Revision, g group, name string) bool {
 	var was group
 	sharers := 0
-	for _, spec := range r.allSpecs() {
-		sharesIt := slices.Contains(store.LocalVolumes(spec), name) || isPath(name) && sees(spec, name)
+	for _, spec := range r.AllSpecs() {
+		sharesIt := slices.Contains(store.LocalVolumes(spec), name) || ledger.IsPath(name) && sees(spec, name)
 		if sharesIt {
 			sharers++
 		}
@@ -86,7 +87,7 @@ func (c *Change) readerRisks(old, spec *swarm.ServiceSpec) (risks []project.Risk
 		return nil // The file asks for a copy on each node.
 	}
 
-	for _, name := range externalVolumes(spec) {
+	for _, name := range ledger.ExternalVolumesOf(spec) {
 		wasMounted := old != nil && slices.Contains(store.LocalVolumes(old), name)
 		if wasMounted || writesVolume(spec, name) || !isWrittenByOtherStack(c.Cluster, c.Stack, name) {
 			continue

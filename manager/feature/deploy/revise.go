@@ -8,27 +8,11 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 )
-
-// This file describes a deploy to package revise, which decides what its services keep.
-
-// changeOf returns a change of a stack as it is, to which the caller adds what it wants.
-func changeOf(tx store.ReadTx, stack string, intent revise.Intent, stage revise.Stage) revise.Change {
-	return revise.Change{Intent: intent, Stage: stage, Stack: stack, InForce: servicesOf(tx, stack), Deploys: pastDeploysOf(tx, stack)}
-}
-
-func (r *record) intent() revise.Intent {
-	switch r.Source {
-	case project.FromRollback:
-		return revise.BackToGood
-	case project.FromEnv:
-		return revise.ByHand
-	}
-	return revise.FromFile
-}
 
 // reviseServices returns the specs that the services of the request are to have, in their order.
 func (p *planner) reviseServices(ctx context.Context, services []project.Service) ([]revise.Revised, error) {
@@ -48,11 +32,11 @@ func (p *planner) reviseServices(ctx context.Context, services []project.Service
 		states := p.states
 		stored, err := p.check(ctx, revised.Spec(), services[i].RegistryAuth, have)
 		if err != nil {
-			return nil, about(kindService, have.Name, err)
+			return nil, about(ledger.KindService, have.Name, err)
 		}
 		p.states = states // planService checks it again.
 		p.view(func(tx store.ReadTx) {
-			isSame := sameApartFromSender(have.Spec, stored.Spec) || p.sameApartFromChoice(tx, services[i], have.Id, have.Spec, stored.Spec)
+			isSame := ledger.SameApartFromSender(have.Spec, stored.Spec) || p.sameApartFromChoice(tx, services[i], have.Id, have.Spec, stored.Spec)
 			wanted[i].Changed = !isSame
 		})
 	}
@@ -65,14 +49,14 @@ func (p *planner) reviseServices(ctx context.Context, services []project.Service
 
 func (p *planner) revise(wanted []revise.Wanted) (result revise.Result) {
 	p.view(func(tx store.ReadTx) {
-		change := changeOf(tx, p.stack, revise.ByHand, revise.Planning)
+		change := ledger.ChangeOf(tx, p.stack, revise.ByHand, revise.Planning)
 		if !p.intent.EditsRunningSpecs() {
-			change.Intent = p.rec.intent()
-			change.FormerPolicies = strandedPolicies(tx, p.stack)
-			p.rec.Policies = foundPolicies(tx, p.stack)
+			change.Intent = p.rec.Intent()
+			change.FormerPolicies = ledger.StrandedPolicies(tx, p.stack)
+			p.rec.Policies = ledger.FoundPolicies(tx, p.stack)
 		}
 		change.Wanted = wanted
-		change.Removed = slices.DeleteFunc(keys(p.before.Services), func(name string) bool { return !p.prunes(name) })
+		change.Removed = slices.DeleteFunc(ledger.SortedKeys(p.before.Services), func(name string) bool { return !p.prunes(name) })
 		result = revise.Revise(tx, change)
 	})
 	return result
@@ -90,44 +74,17 @@ func (p *planner) tell(warnings []revise.Warning) {
 	}
 }
 
-// asItWouldReturn returns the content of a revision with the given settings, and with the variables that were set since.
-func (e entry) asItWouldReturn(tx store.ReadTx, settings stackSettings) (revision, []revise.Warning) {
-	content := e.content.with(settings)
-	names := keys(content.Services)
-	change := revise.Change{Intent: revise.BackToGood, Stage: revise.Choosing, Stack: e.Stack}
-	for _, name := range names {
-		change.Wanted = append(change.Wanted, revise.Wanted{Spec: content.Services[name].Spec, StackRevision: &e.Revision})
-	}
-	result := revise.Revise(tx, change)
-	for i, name := range names {
-		svc := content.Services[name]
-		svc.Spec = result.Services[i].Spec()
-		content.Services[name] = svc
-	}
-	return content, result.Warnings
-}
-
-// reviseInTurn returns what a step writes. have is nil for a new service.
-func (r *record) reviseInTurn(tx store.ReadTx, have *store.Service, planned *swarm.ServiceSpec) revise.Revised {
-	change := revise.Change{Intent: r.intent(), Stage: revise.InTurn, Stack: r.Stack, Wanted: []revise.Wanted{{Spec: planned}}}
-	if have != nil && r.Before != nil {
-		change.InForce = []*store.Service{have}
-		change.Wanted[0].Settings = r.Before.Services[have.Name]
-	}
-	return revise.Revise(tx, change).Services[0]
-}
-
 // reviseAllSent revises the services of a docker stack deploy together, in the cluster and in its target. No single request could know
 // whether a later one moves the protection of a volume or a route, or ends it.
-func (p *pass) reviseAllSent(target revision) {
-	if len(p.Policies) == 0 && formerRoutes(p.tx, p.Stack) == nil {
+func (p *pass) reviseAllSent(target ledger.Revision) {
+	if len(p.Policies) == 0 && ledger.FormerRoutes(p.tx, p.Stack) == nil {
 		return
 	}
-	p.settleTransit(p.tx)
-	change := changeOf(p.tx, p.Stack, revise.FromFile, revise.AllSent)
+	p.SettleTransit(p.tx)
+	change := ledger.ChangeOf(p.tx, p.Stack, revise.FromFile, revise.AllSent)
 	change.FormerPolicies = p.Policies
 	for _, svc := range change.InForce {
-		if st := p.step(svc.Name); st != nil && !st.Written.IsZero() && !runsWhenWritten(svc.Spec) {
+		if st := p.Step(svc.Name); st != nil && !st.Written.IsZero() && !ledger.RunsWhenWritten(svc.Spec) {
 			change.Wanted = append(change.Wanted, revise.Wanted{Spec: svc.Spec, Mentions: st.Mentions})
 		}
 	}
@@ -138,8 +95,8 @@ func (p *pass) reviseAllSent(target revision) {
 		svc := target.Services[revised.Spec().Name]
 		sent := svc.Spec
 		svc.Spec = revised.Protect(sent)
-		if inMaintenance(svc.Spec.Labels) && !inMaintenance(sent.Labels) { // A command has begun it since.
-			svc.AskedLabels = withoutMaintenance(svc.Spec.Labels)
+		if ledger.InMaintenance(svc.Spec.Labels) && !ledger.InMaintenance(sent.Labels) { // A command has begun it since.
+			svc.AskedLabels = ledger.WithoutMaintenance(svc.Spec.Labels)
 		}
 		target.Services[svc.Spec.Name] = svc
 	}
@@ -148,22 +105,22 @@ func (p *pass) reviseAllSent(target revision) {
 // reviseUndone returns what the rollback of a failed deploy writes, by the name of the service. returning has the specs that services
 // return to, and nil for those that are removed.
 func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]revise.Revised {
-	change := changeOf(p.tx, p.Stack, revise.BackToGood, revise.AtOnce)
+	change := ledger.ChangeOf(p.tx, p.Stack, revise.BackToGood, revise.AtOnce)
 	change.Automatic = true
-	for _, name := range keys(returning) {
+	for _, name := range ledger.SortedKeys(returning) {
 		want := revise.Wanted{Spec: returning[name]}
 		if want.Spec == nil {
 			change.Removed = append(change.Removed, name)
 			continue
 		}
-		if p.step(name).Inherited { // The others return to what this deploy has found.
+		if p.Step(name).Inherited { // The others return to what this deploy has found.
 			want.StackRevision = new(lastBaseline(p.tx, p.Stack))
 		}
 		change.Wanted = append(change.Wanted, want)
 	}
 	result := revise.Revise(p.tx, change)
 	for _, text := range result.Texts() {
-		p.log("Warning: %s", text)
+		p.Log("Warning: %s", text)
 	}
 	p.tx.Add(lineage.WriteLabels(p.tx, result.Heirs, "the rollback of deploy "+p.ID)...)
 	byName := map[string]revise.Revised{}
@@ -174,8 +131,8 @@ func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]
 }
 
 func lastBaseline(tx store.ReadTx, stack string) uint64 {
-	for _, rec := range history(tx, stack) {
-		if rec.isBaseline() {
+	for _, rec := range ledger.History(tx, stack) {
+		if rec.IsBaseline() {
 			return rec.Revision
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/revise"
 )
 
@@ -39,13 +40,13 @@ func TestWhatEachChangeKeeps(t *testing.T) {
 	}
 	labelRow := func(value revise.Value, label, text string) row {
 		set := func(c *cluster) {
-			web := project.Service{Spec: *clone(c.service("web").Spec)}
+			web := project.Service{Spec: *ledger.Clone(c.service("web").Spec)}
 			web.Spec.Labels[label] = text
 			c.send(web)
 		}
 		option := label[strings.LastIndex(label, "."):] // A route may get a number.
 		return row{value, set, func(s *swarm.ServiceSpec) bool {
-			return slices.ContainsFunc(keys(s.Labels), func(key string) bool { return strings.HasSuffix(key, option) && s.Labels[key] == text })
+			return slices.ContainsFunc(ledger.SortedKeys(s.Labels), func(key string) bool { return strings.HasSuffix(key, option) && s.Labels[key] == text })
 		}}
 	}
 	rows := []row{

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/canarystate"
 )
@@ -21,20 +22,20 @@ func byDeployer(tx store.ReadTx, author string) bool {
 
 // returnOfCancel is what would come back if the author cancelled a deploy now.
 func returnOfCancel(tx store.ReadTx, id string, author api.Author) (back project.Return) {
-	rec := load(tx, id)
+	rec := ledger.Load(tx, id)
 	// A user's own deploy was checked when it began, with its way back.
 	if rec == nil || rec.State != project.Running || rec.Options.NoRollback || rec.Author == author.String() {
 		return back
 	}
-	fallback, target := fallbacks.Get(tx, rec.Stack).Value, revisions.Get(tx, id).Value
-	for _, name := range keys(fallback.Services) {
-		st := rec.step(name)
+	fallback, target := ledger.Fallbacks.Get(tx, rec.Stack).Value, ledger.Revisions.Get(tx, id).Value
+	for _, name := range ledger.SortedKeys(fallback.Services) {
+		st := rec.Step(name)
 		stillSending := !rec.Sending.IsZero() // so any service may be changed yet
-		if stillSending || st != nil && st.stake().isResponsible() {
+		if stillSending || st != nil && st.Stake().IsResponsible() {
 			back.Specs = append(back.Specs, *fallback.Services[name].Spec)
 		}
 	}
-	for _, dataID := range keys(fallback.Data) {
+	for _, dataID := range ledger.SortedKeys(fallback.Data) {
 		planned, known := target.Data[dataID]
 		if known && planned.Version != fallback.Data[dataID].Version {
 			back.Data = append(back.Data, dataID)

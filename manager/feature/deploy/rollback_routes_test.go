@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/control/check"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestARouteThatIsSpeltAnewIsNoVersion(t *testing.T) {
@@ -26,7 +27,7 @@ func TestARouteThatIsSpeltAnewIsNoVersion(t *testing.T) {
 
 				// This is what "--route a.test:8080,maintenance=on" and then "=off" write.
 				for _, mode := range []string{"on", "off"} {
-					spec := clone(c.service("web").Spec)
+					spec := ledger.Clone(c.service("web").Spec)
 					spec.Labels = route.Number(spec.Labels)
 					spec.Labels[route.Key(0, "port")] = "8080"
 					spec.Labels[route.Key(0, "maintenance")] = mode
@@ -52,9 +53,9 @@ func TestARollbackBringsBackARouteWithAMisplacedPort(t *testing.T) {
 		// An earlier release has accepted the route.
 		c.deploy(file("a", "a.test/api"), project.Succeeded)
 		svc := c.service("web")
-		spec := clone(svc.Spec)
+		spec := ledger.Clone(svc.Spec)
 		spec.Labels[route.Label] = "a.test/api:3000"
-		update := &api.UpdateRequest{Ref: svc.Id, Version: svc.Meta.GetVersion(), SpecJson: encode(spec)}
+		update := &api.UpdateRequest{Ref: svc.Id, Version: svc.Meta.GetVersion(), SpecJson: ledger.Encode(spec)}
 		if _, err := c.control.UpdateService(c.Context(), update); !errdefs.IsInvalidArgument(err) {
 			c.Fatalf("a new route: %v", err)
 		}

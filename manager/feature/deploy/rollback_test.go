@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -171,11 +172,11 @@ func (c *cluster) playStep(words []string) {
 		c.must(c.control.UpdateService(c.Context(), r))
 	}
 	edit := func(options ...option) {
-		s := project.Service{Spec: *clone(web.Spec)}
+		s := project.Service{Spec: *ledger.Clone(web.Spec)}
 		for _, o := range options {
 			o(&s)
 		}
-		request(&api.UpdateRequest{SpecJson: encode(s.Spec)})
+		request(&api.UpdateRequest{SpecJson: ledger.Encode(s.Spec)})
 	}
 	switch words[0] {
 	case "deploy":
@@ -258,18 +259,18 @@ func scriptedFile(words []string, first bool) project.Project {
 
 // storeAsFirstReleases removes from the stack what releases before 0.9.0 did not store.
 func storeAsFirstReleases(tx store.WriteTx) error {
-	for _, rec := range history(tx, "shop") {
+	for _, rec := range ledger.History(tx, "shop") {
 		rec.Before, rec.Seen = nil, nil
-		rec.save(tx)
-		content := revisions.Get(tx, rec.ID).Value
+		rec.Save(tx)
+		content := ledger.Revisions.Get(tx, rec.ID).Value
 		for name, svc := range content.Services {
 			svc.NamesReplicas = nil
 			content.Services[name] = svc
 		}
-		tx.Add(revisions.Put(rec.ID, content))
+		tx.Add(ledger.Revisions.Put(rec.ID, content))
 	}
 	for _, svc := range tx.Services() {
-		put(tx, svc, service{Spec: svc.Spec}, new(record).reviseInTurn(tx, svc, svc.Spec), svc.UpdateStatus).Lineage = nil
+		ledger.PutService(tx, svc, ledger.Service{Spec: svc.Spec}, new(ledger.Record).ReviseInTurn(tx, svc, svc.Spec), svc.UpdateStatus).Lineage = nil
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -13,12 +14,12 @@ func rollbackChoices(tx store.ReadTx, name string) *project.RollbackChoices {
 	}
 
 	// The newest revision that took effect is in force, unless the stack was removed.
-	isPastCurrent := len(capture(tx, name).Services) == 0
-	for _, point := range returnPoints(tx, name) {
-		if isPastCurrent && point.isGood() && point.content.Services != nil {
+	isPastCurrent := len(ledger.Capture(tx, name).Services) == 0
+	for _, point := range ledger.ReturnPoints(tx, name) {
+		if isPastCurrent && point.IsGood() && point.Content.Services != nil {
 			choices.Good = append(choices.Good, point.Revision)
 		}
-		isPastCurrent = isPastCurrent || point.tookEffect()
+		isPastCurrent = isPastCurrent || point.TookEffect()
 	}
 	return choices
 }

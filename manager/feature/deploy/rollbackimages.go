@@ -8,31 +8,32 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
 // VersionsToKeep is images.StackVersions.
 func VersionsToKeep(tx store.ReadTx, stack string) (specs []*swarm.ServiceSpec) {
-	points := returnPoints(tx, stack)
-	specs = specsOfPlainRollback(points, capture(tx, stack))
+	points := ledger.ReturnPoints(tx, stack)
+	specs = specsOfPlainRollback(points, ledger.Capture(tx, stack))
 
-	running := slices.IndexFunc(points, func(p returnPoint) bool { return !p.State.Done() })
+	running := slices.IndexFunc(points, func(p ledger.ReturnPoint) bool { return !p.State.Done() })
 	if running < 0 {
 		return specs
 	}
 
 	// Services that wait for their turn do not have their new images yet.
-	specs = append(specs, points[running].stored.allSpecs()...)
+	specs = append(specs, points[running].Stored.AllSpecs()...)
 
 	// If this deploy is rolled back, a plain rollback goes one version further.
-	return append(specs, specsOfPlainRollback(points[running+1:], fallbacks.Get(tx, stack).Value)...)
+	return append(specs, specsOfPlainRollback(points[running+1:], ledger.Fallbacks.Get(tx, stack).Value)...)
 }
 
-func specsOfPlainRollback(points []returnPoint, current revision) []*swarm.ServiceSpec {
-	target := previousGood(points, current)
+func specsOfPlainRollback(points []ledger.ReturnPoint, current ledger.Revision) []*swarm.ServiceSpec {
+	target := ledger.PreviousGood(points, current)
 	for _, point := range points {
 		if point.Revision == target {
-			return point.content.allSpecs()
+			return point.Content.AllSpecs()
 		}
 	}
 	return nil
@@ -44,8 +45,8 @@ func (s *server) checkImagesOfRollback(ctx context.Context, req *request) error 
 		return nil
 	}
 
-	var current revision
-	if err := s.Store.View(func(tx store.ReadTx) { current = capture(tx, req.stack) }); err != nil {
+	var current ledger.Revision
+	if err := s.Store.View(func(tx store.ReadTx) { current = ledger.Capture(tx, req.stack) }); err != nil {
 		return err
 	}
 

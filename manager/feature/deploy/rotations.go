@@ -6,6 +6,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -15,12 +16,12 @@ import (
 
 // Idle reports whether no deploy of a stack runs. If so, the transaction is refused should one begin before it commits.
 func Idle(tx store.WriteTx, stack string) bool {
-	for _, id := range active.Names(tx, "") {
+	for _, id := range ledger.Active.Names(tx, "") {
 		if deployed, _ := project.ParseID(id); deployed == stack {
 			return false
 		}
 	}
-	tx.Add(stacks.Expect(stack, tx.Document(stacks.ID(stack)).GetMeta().GetVersion()))
+	tx.Add(ledger.Stacks.Expect(stack, tx.Document(ledger.Stacks.ID(stack)).GetMeta().GetVersion()))
 	return true
 }
 

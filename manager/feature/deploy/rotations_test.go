@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 	"skein/manager/store/versions"
@@ -68,7 +69,7 @@ func (s keyedSite) wantVerdict(want project.State) (v project.Verdict) {
 		v = ask[project.Verdict](s.cluster, "GET /skein/updates/{id}", "shop_"+s.user+"?wait=1", nil)
 	}
 	if v.State != want {
-		s.Fatalf("the verdict is %s, want %s", encode(v), want)
+		s.Fatalf("the verdict is %s, want %s", ledger.Encode(v), want)
 	}
 	return v
 }

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/stopstate"
@@ -25,15 +26,15 @@ const (
 func (s *server) list(_ context.Context, r feature.Request) ([]project.Deploy, error) {
 	list, names := []project.Deploy{}, []string{r.Query.Get("stack")}
 	if names[0] == "" {
-		s.Store.View(func(tx store.ReadTx) { names = stacks.Names(tx, "") })
+		s.Store.View(func(tx store.ReadTx) { names = ledger.Stacks.Names(tx, "") })
 	}
 	for _, name := range names {
 		err := s.Store.View(func(tx store.ReadTx) {
-			for _, update := range unstoredUpdates(tx, name) {
-				list = append(list, update.summary())
+			for _, update := range ledger.UnstoredUpdates(tx, name) {
+				list = append(list, update.Summary())
 			}
-			for _, rec := range history(tx, name) {
-				list = append(list, rec.summary())
+			for _, rec := range ledger.History(tx, name) {
+				list = append(list, rec.Summary())
 			}
 			if r.Query.Has("variables") {
 				list = withOtherChanges(tx, name, list)
@@ -56,11 +57,11 @@ func (s *server) get(ctx context.Context, r feature.Request) (project.Deploy, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, pacePoll)
 	defer cancel()
-	var rec *record
+	var rec *ledger.Record
 	err = feature.Await(ctx, s.Store, func(tx store.ReadTx) bool {
-		rec = load(tx, r.Ref)
+		rec = ledger.Load(tx, r.Ref)
 		if rec == nil {
-			rec = unstoredUpdate(tx, r.Ref).record
+			rec = ledger.UnstoredUpdate(tx, r.Ref).Record
 		}
 		return rec == nil || rec.Version > after || rec.State.Done()
 	}, store.KindDocument, store.KindService)
@@ -68,10 +69,10 @@ func (s *server) get(ctx context.Context, r feature.Request) (project.Deploy, er
 		return project.Deploy{}, err
 	}
 	if rec == nil {
-		return project.Deploy{}, noDeploy(r.Ref)
+		return project.Deploy{}, ledger.NoDeploy(r.Ref)
 	}
 
-	shown := rec.shown()
+	shown := rec.Shown()
 	err = s.Store.View(func(tx store.ReadTx) { addPace(tx, shown.Services) })
 	if err == nil {
 		err = s.addActivities(shown.Services)
@@ -91,15 +92,15 @@ func addPace(tx store.ReadTx, services []project.Progress) {
 
 func (s *server) cancel(ctx context.Context, r feature.Request) (project.Deploy, error) {
 	err := s.update(ctx, func(tx store.WriteTx) error {
-		rec := load(tx, r.Ref)
+		rec := ledger.Load(tx, r.Ref)
 		if rec == nil {
-			return noDeploy(r.Ref)
+			return ledger.NoDeploy(r.Ref)
 		}
 		if rec.State.Done() {
 			return errkind.Conflict("deploy %s is over: %s", rec.ID, rec.State)
 		}
 		rec.Cancelled = cmp.Or(ClaimOf(r), r.Author.String(), "a client")
-		rec.save(tx)
+		rec.Save(tx)
 		return nil
 	})
 	if err != nil {
@@ -117,11 +118,11 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		if r.Query.Get(project.RollbackQuery) == "true" {
 			out.Rollback = rollbackChoices(tx, r.Ref)
 		}
-		st := stacks.Get(tx, r.Ref).Value
+		st := ledger.Stacks.Get(tx, r.Ref).Value
 		out.Stopped = stopstate.OfStack(tx, r.Ref)
-		out.Commit = liveCommit(tx, r.Ref)
-		if out.Lock = st.Lock; st.latest() != 0 {
-			out.Latest = project.ID(r.Ref, st.latest())
+		out.Commit = ledger.LiveCommit(tx, r.Ref)
+		if out.Lock = st.Lock; st.Latest() != 0 {
+			out.Latest = project.ID(r.Ref, st.Latest())
 		}
 	})
 	return out, err
@@ -145,9 +146,9 @@ func (s *server) unlock(ctx context.Context, r feature.Request) (project.Stack, 
 
 func (s *server) setLock(ctx context.Context, r feature.Request, l *project.Lock) (project.Stack, error) {
 	err := s.update(ctx, func(tx store.WriteTx) error {
-		doc := stacks.Get(tx, r.Ref)
+		doc := ledger.Stacks.Get(tx, r.Ref)
 		switch {
-		case doc.Version == 0 && len(capture(tx, r.Ref).Services) == 0:
+		case doc.Version == 0 && len(ledger.Capture(tx, r.Ref).Services) == 0:
 			return errkind.NotFound("stack %.200q not found", r.Ref)
 		case l != nil && doc.Value.Lock != nil:
 			return errLocked(r.Ref, doc.Value.Lock)
@@ -155,8 +156,8 @@ func (s *server) setLock(ctx context.Context, r feature.Request, l *project.Lock
 			return errkind.Denied("%s may not unlock stack %s: it was locked by %s, so that needs the role admin", r.Author, r.Ref, doc.Value.Lock.Author)
 		}
 		doc.Value.Lock = l
-		tx.Add(stacks.Expect(r.Ref, doc.Version))
-		tx.Add(stacks.Put(r.Ref, doc.Value))
+		tx.Add(ledger.Stacks.Expect(r.Ref, doc.Version))
+		tx.Add(ledger.Stacks.Put(r.Ref, doc.Value))
 		return nil
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
@@ -16,18 +17,18 @@ func TestWhenADependentServiceMayStart(t *testing.T) {
 	began := time.Now()
 	for name, c := range map[string]struct {
 		condition string
-		db        step
+		db        ledger.Step
 		status    *servicestatus.Status // nil: this pass has not observed db
 		unchanged bool                  // the deploy does not change the dependent service
 		want      bool
 	}{
 		"no dependency":                         {want: true},
-		"a port is not yet given up":            {condition: written},
-		"a port is given up":                    {condition: written, db: step{Written: began}, want: true},
+		"a port is not yet given up":            {condition: ledger.WhenWritten},
+		"a port is given up":                    {condition: ledger.WhenWritten, db: ledger.Step{Written: began}, want: true},
 		"not yet observed":                      {condition: project.Healthy},
 		"some are ready":                        {condition: project.Healthy, status: &servicestatus.Status{Wanted: 2, Ready: 1}},
 		"all are ready":                         {condition: project.Healthy, status: &servicestatus.Status{Wanted: 2, Ready: 2}, want: true},
-		"all are ready, but it has failed":      {condition: project.Healthy, db: step{Progress: project.Progress{State: project.Failed}}, status: &servicestatus.Status{Wanted: 1, Ready: 1}},
+		"all are ready, but it has failed":      {condition: project.Healthy, db: ledger.Step{Progress: project.Progress{State: project.Failed}}, status: &servicestatus.Status{Wanted: 1, Ready: 1}},
 		"a canary waits":                        {condition: project.Healthy, status: &servicestatus.Status{Wanted: 1, Ready: 1, Patient: true}},
 		"the rest has no node":                  {condition: project.Healthy, status: &servicestatus.Status{Wanted: 2, Ready: 1, Excused: 1}, want: true},
 		"none has a node":                       {condition: project.Healthy, status: &servicestatus.Status{Wanted: 1, Excused: 1, Done: true}},
@@ -42,8 +43,8 @@ func TestWhenADependentServiceMayStart(t *testing.T) {
 	} {
 		db := c.db
 		db.Name = "db"
-		db.Phase = phaseMain
-		web := &step{Phase: phaseMain, After: map[string]string{"db": c.condition}}
+		db.Phase = ledger.PhaseMain
+		web := &ledger.Step{Phase: ledger.PhaseMain, After: map[string]string{"db": c.condition}}
 		if !c.unchanged {
 			web.Action = project.Update
 		}
@@ -83,7 +84,7 @@ func TestWhenADeployIsOverdue(t *testing.T) {
 			p.Options = c.options
 			p.Started = p.now.Add(-c.age)
 			p.Progress = p.now.Add(-c.stalled)
-			web := p.include("web")
+			web := p.Include("web")
 			web.State = p.State
 			web.Patient = c.patient
 			if !c.unchanged {
@@ -101,7 +102,7 @@ func TestWhenADeployIsOverdue(t *testing.T) {
 func inEmptyPass(t *testing.T, test func(*pass)) {
 	t.Helper()
 	err := store.New(nil).View(func(tx store.ReadTx) {
-		test(&pass{record: &record{}, tx: &collector{ReadTx: tx}, now: time.Now(), status: map[string]servicestatus.Status{}})
+		test(&pass{Record: &ledger.Record{}, tx: &ledger.Collector{ReadTx: tx}, now: time.Now(), status: map[string]servicestatus.Status{}})
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
@@ -89,8 +90,8 @@ func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
 					v = ask[project.ServiceVerdict](c, "GET /skein/updates/{id}", "shop_web?wait=1&change=update&replicas=1&since="+since, nil)
 				}
 
-				if v.State != test.want || v.OvertakenBy != test.overtakenBy || !strings.Contains(string(encode(v)), test.text) {
-					c.Errorf("want %s, overtaken by %d, with %q: %s", test.want, test.overtakenBy, test.text, encode(v))
+				if v.State != test.want || v.OvertakenBy != test.overtakenBy || !strings.Contains(string(ledger.Encode(v)), test.text) {
+					c.Errorf("want %s, overtaken by %d, with %q: %s", test.want, test.overtakenBy, test.text, ledger.Encode(v))
 				}
 				if warns := len(v.Warnings) > 0; warns != (test.overtakenBy != 0) {
 					c.Errorf("warnings: %q", v.Warnings)

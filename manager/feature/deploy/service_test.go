@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store/storetest"
 )
 
@@ -47,7 +48,7 @@ func TestVerdictByKindOfChange(t *testing.T) {
 	undecidedUntilItActs := func(c *cluster) {
 		v := ask[project.ServiceVerdict](c, "GET /skein/updates/{id}", "shop_web?change=update&replicas=2", nil)
 		if v.State.Done() {
-			c.Errorf("judged before the orchestrator has acted: %s", encode(v))
+			c.Errorf("judged before the orchestrator has acted: %s", ledger.Encode(v))
 		}
 		c.elect()
 	}
@@ -128,7 +129,7 @@ func TestVerdictByKindOfChange(t *testing.T) {
 
 				question := "shop_web?wait=1&change=" + string(test.kind)
 				if svc := c.service("web"); svc != nil {
-					former, _ := replicasOfSpec(svc.Spec)
+					former, _ := ledger.ReplicasOfSpec(svc.Spec)
 					question += fmt.Sprintf("&replicas=%d&since=%s", former, time.Unix(0, svc.Meta.Updated).UTC().Format(time.RFC3339Nano))
 				}
 				for _, step := range test.change {
@@ -139,8 +140,8 @@ func TestVerdictByKindOfChange(t *testing.T) {
 				for began := time.Now(); !v.State.Done() && time.Since(began) < 3*time.Minute; {
 					v = ask[project.ServiceVerdict](c, "GET /skein/updates/{id}", question, nil)
 				}
-				if v.Change != test.kind || v.State != test.want || !strings.Contains(string(encode(v)), test.text) {
-					c.Errorf("want %s with %q: %s", test.want, test.text, encode(v))
+				if v.Change != test.kind || v.State != test.want || !strings.Contains(string(ledger.Encode(v)), test.text) {
+					c.Errorf("want %s with %q: %s", test.want, test.text, ledger.Encode(v))
 				}
 			})
 		})

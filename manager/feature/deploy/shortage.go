@@ -10,24 +10,14 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
 
-// footing is how a service stood when a deploy began.
-type footing struct {
-	Wanted int // slots
-	NoNode int // slots that had no node, or were about to lose it to a drain
-	Nodes  int // nodes that took tasks
-	// Failing says that its tasks kept failing, in the version that a rollback would return to: see failsInFallback.
-	Failing bool `json:",omitempty"`
-	// Fitted is set once the new version has had all the room that it needs. What it loses after that is not due to its size.
-	Fitted bool `json:",omitempty"`
-}
-
 // footingOf returns how a service stands now. svc is nil if it does not exist yet.
-func footingOf(tx store.ReadTx, svc *store.Service) *footing {
-	f := &footing{Nodes: countUsableNodes(tx)}
+func footingOf(tx store.ReadTx, svc *store.Service) *ledger.Footing {
+	f := &ledger.Footing{Nodes: countUsableNodes(tx)}
 	if svc == nil {
 		return f
 	}
@@ -46,14 +36,14 @@ func countUsableNodes(tx store.ReadTx) int {
 }
 
 // neededSlots returns for how many slots a deploy has to find room: those that had a node before, and all that it adds.
-func (f footing) neededSlots(asked int) int {
+func neededSlots(f ledger.Footing, asked int) int {
 	kept := min(asked, f.Wanted-f.NoNode)
 	added := max(0, asked-f.Wanted)
 	return kept + added
 }
 
 // lostNode reports whether a node has died or was drained since a deploy began.
-func (f footing) lostNode(tx store.ReadTx, began time.Time) bool {
+func lostNode(f ledger.Footing, tx store.ReadTx, began time.Time) bool {
 	diedSince := func(n *store.Node) bool {
 		return n.Status.GetState() == string(swarm.NodeStateDown) && n.Status.Since > began.UnixNano()
 	}
@@ -61,43 +51,36 @@ func (f footing) lostNode(tx store.ReadTx, began time.Time) bool {
 }
 
 // excusesShortage reports whether the deploy is not to blame for the slots of a service that have no node.
-func (p *pass) excusesShortage(st *step, svc *store.Service, status servicestatus.Status) bool {
-	if !st.stake().isResponsible() {
+func (p *pass) excusesShortage(st *ledger.Step, svc *store.Service, status servicestatus.Status) bool {
+	if !st.Stake().IsResponsible() {
 		return true
 	}
 	if svc.Job() || st.Footing == nil { // A job has to do all its work, and without a footing nothing shows an excuse.
 		return false
 	}
 	before := *st.Footing
-	lostNode := before.lostNode(p.tx, p.Started)
+	lostNode := lostNode(before, p.tx, p.Started)
 	if p.State == project.RollingBack {
-		return lostNode || status.Placed >= before.neededSlots(min(status.Wanted, before.Wanted))
+		return lostNode || status.Placed >= neededSlots(before, min(status.Wanted, before.Wanted))
 	}
 	if st.Inherited && before.Nodes == len(p.tx.Nodes()) {
 		// No node is missing, so the shortage is that of the failed deploy before. Repeating that deploy must not make it good.
 		before.NoNode = 0
 	}
 	asked := status.Wanted
-	if replicas, ok := replicasOfSpec(p.target.Services[st.Name].Spec); ok {
+	if replicas, ok := ledger.ReplicasOfSpec(p.target.Services[st.Name].Spec); ok {
 		asked = min(asked, replicas) // a person or the autoscaler has added the rest
 	}
-	if status.Placed >= before.neededSlots(asked) {
+	if status.Placed >= neededSlots(before, asked) {
 		st.Footing.Fitted = true
 	}
 	return st.Footing.Fitted || lostNode && asked <= before.Wanted
 }
 
-func replicasOfSpec(spec *swarm.ServiceSpec) (int, bool) {
-	if spec == nil || spec.Mode.Replicated == nil || spec.Mode.Replicated.Replicas == nil {
-		return 0, false
-	}
-	return int(*spec.Mode.Replicated.Replicas), true
-}
-
 // awaitedSlots returns how many slots must be ready before a step starts that depends on the service. A service that the deploy changes
 // needs at least one: its new tasks would fail without their database, and the version would be blamed.
-func awaitedSlots(s servicestatus.Status, dependent *step) int {
-	if s.Wanted > 0 && dependent.stake().isResponsible() {
+func awaitedSlots(s servicestatus.Status, dependent *ledger.Step) int {
+	if s.Wanted > 0 && dependent.Stake().IsResponsible() {
 		return max(1, s.Wanted-s.Excused)
 	}
 	return s.Wanted - s.Excused
@@ -105,7 +88,7 @@ func awaitedSlots(s servicestatus.Status, dependent *step) int {
 
 // addsReplicas reports whether the last change of a service created it or scaled it up.
 func addsReplicas(svc *store.Service) bool {
-	now, _ := replicasOfSpec(svc.Spec)
-	before, _ := replicasOfSpec(svc.Previous)
+	now, _ := ledger.ReplicasOfSpec(svc.Spec)
+	before, _ := ledger.ReplicasOfSpec(svc.Previous)
 	return svc.Previous == nil || now > before
 }

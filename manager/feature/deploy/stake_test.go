@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 )
 
@@ -11,16 +12,16 @@ func TestStakeOfAStep(t *testing.T) {
 	updated := project.Progress{Action: project.Update}
 	for _, c := range []struct {
 		name string
-		step step
-		want stake
+		step ledger.Step
+		want ledger.Stake
 	}{
-		{"unchanged", step{}, stakeNone},
-		{"left by a failed deploy", step{Inherited: true}, stakeInherited},
-		{"written", step{Progress: updated}, stakeOwn},
-		{"written over what a failed deploy has left", step{Progress: updated, Inherited: true}, stakeOwn},
+		{"unchanged", ledger.Step{}, ledger.StakeNone},
+		{"left by a failed deploy", ledger.Step{Inherited: true}, ledger.StakeInherited},
+		{"written", ledger.Step{Progress: updated}, ledger.StakeOwn},
+		{"written over what a failed deploy has left", ledger.Step{Progress: updated, Inherited: true}, ledger.StakeOwn},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := c.step.stake(); got != c.want {
+			if got := c.step.Stake(); got != c.want {
 				t.Errorf("got stake %d, want %d", got, c.want)
 			}
 		})
@@ -33,13 +34,13 @@ func TestWhatFollowsFromAStake(t *testing.T) {
 		facts                stepFacts
 		needsProof, goesBack bool
 	}{
-		{"none", stepFacts{stake: stakeNone}, false, false},
-		{"unproven", stepFacts{stake: stakeUnproven}, true, false},
-		{"inherited", stepFacts{stake: stakeInherited}, true, true},
-		{"inherited, changed by others", stepFacts{stake: stakeInherited, fate: changedByOthers}, true, false},
-		{"own", stepFacts{stake: stakeOwn}, true, true},
-		{"own, rolled back by itself", stepFacts{stake: stakeOwn, fate: rolledBackByItself}, true, true},
-		{"own, changed by others", stepFacts{stake: stakeOwn, fate: changedByOthers}, true, false},
+		{"none", stepFacts{stake: ledger.StakeNone}, false, false},
+		{"unproven", stepFacts{stake: ledger.StakeUnproven}, true, false},
+		{"inherited", stepFacts{stake: ledger.StakeInherited}, true, true},
+		{"inherited, changed by others", stepFacts{stake: ledger.StakeInherited, fate: changedByOthers}, true, false},
+		{"own", stepFacts{stake: ledger.StakeOwn}, true, true},
+		{"own, rolled back by itself", stepFacts{stake: ledger.StakeOwn, fate: rolledBackByItself}, true, true},
+		{"own, changed by others", stepFacts{stake: ledger.StakeOwn, fate: changedByOthers}, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if got := judgeFacts(c.facts); got.needsProof != c.needsProof || got.goesBack != c.goesBack {
@@ -67,43 +68,43 @@ func TestWhichFailuresRollTheStackBack(t *testing.T) {
 		facts stepFacts
 		want  string
 	}{
-		{"somebody else has replaced it", stepFacts{stake: stakeOwn, fate: changedByOthers, status: done}, byOthers},
-		{"somebody else's version crashes", stepFacts{stake: stakeOwn, fate: changedByOthers, status: crashed}, byOthers},
-		{"somebody else has repaired what a failed deploy has left", stepFacts{stake: stakeInherited, fate: changedByOthers, status: done}, byOthers},
-		{"somebody else has replaced an unproven version", stepFacts{stake: stakeUnproven, fate: changedByOthers, status: done}, byOthers},
+		{"somebody else has replaced it", stepFacts{stake: ledger.StakeOwn, fate: changedByOthers, status: done}, byOthers},
+		{"somebody else's version crashes", stepFacts{stake: ledger.StakeOwn, fate: changedByOthers, status: crashed}, byOthers},
+		{"somebody else has repaired what a failed deploy has left", stepFacts{stake: ledger.StakeInherited, fate: changedByOthers, status: done}, byOthers},
+		{"somebody else has replaced an unproven version", stepFacts{stake: ledger.StakeUnproven, fate: changedByOthers, status: done}, byOthers},
 		{"somebody else has replaced an unchanged service", stepFacts{fate: changedByOthers, status: done}, succeeds},
 
-		{"an updated service is done", stepFacts{stake: stakeOwn, status: done}, succeeds},
-		{"a service that was failing is cured", stepFacts{stake: stakeOwn, wasFailing: true, status: done}, succeeds},
+		{"an updated service is done", stepFacts{stake: ledger.StakeOwn, status: done}, succeeds},
+		{"a service that was failing is cured", stepFacts{stake: ledger.StakeOwn, wasFailing: true, status: done}, succeeds},
 		{"an unchanged service has rolled back to the deploy's version", stepFacts{status: returned}, succeeds},
-		{"an updated service starts", stepFacts{stake: stakeOwn}, goesOn},
+		{"an updated service starts", stepFacts{stake: ledger.StakeOwn}, goesOn},
 
-		{"it has rolled back by itself", stepFacts{stake: stakeOwn, fate: rolledBackByItself, status: returned}, rollsBack},
-		{"only its history shows that it has rolled back", stepFacts{stake: stakeOwn, fate: rolledBackByItself, status: done}, rollsBack},
-		{"its canary has gone back despite pause", stepFacts{stake: stakeOwn, failureAction: "pause", fate: rolledBackByItself, status: returned}, rollsBack},
-		{"it was failing, and its canary has gone back", stepFacts{stake: stakeOwn, wasFailing: true, fate: rolledBackByItself, status: returned}, rollsBack},
+		{"it has rolled back by itself", stepFacts{stake: ledger.StakeOwn, fate: rolledBackByItself, status: returned}, rollsBack},
+		{"only its history shows that it has rolled back", stepFacts{stake: ledger.StakeOwn, fate: rolledBackByItself, status: done}, rollsBack},
+		{"its canary has gone back despite pause", stepFacts{stake: ledger.StakeOwn, failureAction: "pause", fate: rolledBackByItself, status: returned}, rollsBack},
+		{"it was failing, and its canary has gone back", stepFacts{stake: ledger.StakeOwn, wasFailing: true, fate: rolledBackByItself, status: returned}, rollsBack},
 
 		{
 			"it was failing, and its failure_action has rolled it back",
-			stepFacts{stake: stakeOwn, wasFailing: true, failureAction: "rollback", fate: rolledBackByItself, status: returned}, failedBefore,
+			stepFacts{stake: ledger.StakeOwn, wasFailing: true, failureAction: "rollback", fate: rolledBackByItself, status: returned}, failedBefore,
 		},
-		{"it crashes as before", stepFacts{stake: stakeOwn, wasFailing: true, status: crashed}, failedBefore},
+		{"it crashes as before", stepFacts{stake: ledger.StakeOwn, wasFailing: true, status: crashed}, failedBefore},
 		{"an unchanged service crashes as before", stepFacts{wasFailing: true, status: crashed}, notChanged},
 
 		{"an unchanged service crashes", stepFacts{status: crashed}, notChanged},
-		{"an unproven version crashes", stepFacts{stake: stakeUnproven, status: crashed}, notChanged},
+		{"an unproven version crashes", stepFacts{stake: ledger.StakeUnproven, status: crashed}, notChanged},
 		{"an unchanged service has rolled back from the deploy's version", stepFacts{fate: rolledBackByItself, status: returned}, notChanged},
 
-		{"it crashes with failure_action pause", stepFacts{stake: stakeOwn, failureAction: "pause", status: crashed}, "failed, because web has failure_action: pause"},
+		{"it crashes with failure_action pause", stepFacts{stake: ledger.StakeOwn, failureAction: "pause", status: crashed}, "failed, because web has failure_action: pause"},
 		{
 			"what a failed deploy has left crashes with failure_action continue",
-			stepFacts{stake: stakeInherited, failureAction: "continue", status: crashed}, "failed, because web has failure_action: continue",
+			stepFacts{stake: ledger.StakeInherited, failureAction: "continue", status: crashed}, "failed, because web has failure_action: continue",
 		},
 
-		{"an updated service crashes", stepFacts{stake: stakeOwn, status: crashed}, rollsBack},
-		{"it crashes with failure_action rollback", stepFacts{stake: stakeOwn, failureAction: "rollback", status: crashed}, rollsBack},
-		{"what a failed deploy has left crashes now", stepFacts{stake: stakeInherited, status: crashed}, rollsBack},
-		{"what a failed deploy has left rolls back now", stepFacts{stake: stakeInherited, fate: rolledBackByItself, status: returned}, rollsBack},
+		{"an updated service crashes", stepFacts{stake: ledger.StakeOwn, status: crashed}, rollsBack},
+		{"it crashes with failure_action rollback", stepFacts{stake: ledger.StakeOwn, failureAction: "rollback", status: crashed}, rollsBack},
+		{"what a failed deploy has left crashes now", stepFacts{stake: ledger.StakeInherited, status: crashed}, rollsBack},
+		{"what a failed deploy has left rolls back now", stepFacts{stake: ledger.StakeInherited, fate: rolledBackByItself, status: returned}, rollsBack},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.facts.service = "web"

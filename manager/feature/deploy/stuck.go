@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -26,8 +27,8 @@ func Stuck(tx store.ReadTx, latest map[string]project.Deploy, now time.Time) map
 		if d.State.Done() {
 			continue
 		}
-		if rec := load(tx, d.ID); rec != nil {
-			p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: now}
+		if rec := ledger.Load(tx, d.ID); rec != nil {
+			p := &pass{Record: rec, tx: &ledger.Collector{ReadTx: tx}, now: now}
 			if text := p.whyStuck(); text != "" {
 				stuck[stack] = Stall{Service: stepToBlame(p.unfinishedSteps()).Name, Text: text}
 			}
@@ -44,10 +45,10 @@ func (p *pass) whyStuck() string {
 	if len(unfinished) == 0 || !limited || idle < stuckAfter+pause {
 		return ""
 	}
-	return fmt.Sprintf("no progress for %v: %s", idle.Round(time.Second), stepToBlame(unfinished).describeWait())
+	return fmt.Sprintf("no progress for %v: %s", idle.Round(time.Second), describeWait(stepToBlame(unfinished)))
 }
 
 // describeWait says how far the service of an unfinished step is, and what it waits for.
-func (st *step) describeWait() string {
+func describeWait(st *ledger.Step) string {
 	return strings.TrimSuffix(fmt.Sprintf("service %s has %d of %d tasks ready: %s", st.Name, st.Ready, st.Wanted, st.Detail), ": ")
 }

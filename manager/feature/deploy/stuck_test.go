@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestWhenADeployIsStuck(t *testing.T) {
@@ -22,7 +23,7 @@ func TestWhenADeployIsStuck(t *testing.T) {
 		inEmptyPass(t, func(p *pass) {
 			p.State = project.Running
 			p.Progress = p.now.Add(-c.idle)
-			p.Steps = []*step{{Progress: project.Progress{Name: "web", State: c.state}, Patient: c.patient}}
+			p.Steps = []*ledger.Step{{Progress: project.Progress{Name: "web", State: c.state}, Patient: c.patient}}
 			if got := p.whyStuck(); (got != "") != c.want {
 				t.Errorf("%s: %q", name, got)
 			}

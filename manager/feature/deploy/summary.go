@@ -18,35 +18,36 @@ import (
 	"skein/manager/api/setting"
 	"skein/manager/api/specfields"
 	"skein/manager/api/stackvolume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/packed"
 )
 
 // summarize hides credentials in the changes between two revisions, unless hidden is nil, and then fills in Summary and Internal. files has
 // the stack's project files by the names of their secrets. The digest of a plan must be taken before: it is the same for all clients.
-func summarize(changes []project.Change, from, to revision, files map[string]file, hidden *redact.Values) {
+func summarize(changes []project.Change, from, to ledger.Revision, files map[string]file, hidden *redact.Values) {
 	hideInOtherObjects(changes, from, to, hidden)
 
 	namedByService := map[string]bool{} // paths of files
 	for i, c := range changes {
 		before, after := from.Services[c.Name].Spec, to.Services[c.Name].Spec
-		if c.Kind == kindService && c.Action == project.Create && after != nil && cronjob.Is(after) {
+		if c.Kind == ledger.KindService && c.Action == project.Create && after != nil && cronjob.Is(after) {
 			changes[i].Summary = []string{fmt.Sprintf("schedule %q", after.Labels[cronjob.LabelSchedule])}
 		}
-		if c.Kind != kindService || c.Action != project.Update || before == nil || after == nil {
+		if c.Kind != ledger.KindService || c.Action != project.Update || before == nil || after == nil {
 			continue
 		}
 
-		was, is := from.byNames(c.Name), to.byNames(c.Name)
+		was, is := from.ByNames(c.Name), to.ByNames(c.Name)
 		showPackedAsBinds(was)
 		showPackedAsBinds(is)
-		changed := specChanges(was, is, hidden)
-		login := slices.DeleteFunc(c.Fields, func(f project.Field) bool { return f.Path != fieldRegistryAuth })
-		c.Fields = append(asFields(changed), login...)
+		changed := ledger.SpecChanges(was, is, hidden)
+		login := slices.DeleteFunc(c.Fields, func(f project.Field) bool { return f.Path != ledger.FieldRegistryAuth })
+		c.Fields = append(ledger.AsFields(changed), login...)
 		changes[i].Fields = c.Fields
 
 		if blankFoldersOfFiles(was)+blankFoldersOfFiles(is) > 0 {
-			changed = specChanges(was, is, hidden)
+			changed = ledger.SpecChanges(was, is, hidden)
 		}
 		changed = slices.DeleteFunc(changed, func(c specfields.Change) bool {
 			return c.Path == "Labels."+store.LabelVolumeGroup && isDerivedGroup(c.Old, from) && isDerivedGroup(c.New, to)
@@ -74,7 +75,7 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 	}
 	for i, c := range changes {
 		switch {
-		case c.Kind == kindService:
+		case c.Kind == ledger.KindService:
 		case c.Kind == project.KindFile:
 			changes[i].Internal = namedByService[c.Name]
 		case c.Kind == store.KindSecret && files[c.Name].path != "" && c.Action != project.Update:
@@ -96,7 +97,7 @@ func onlyDeployerDiffers(c project.Change) bool {
 }
 
 // isDerivedGroup reports whether nobody chose the name of a volume group: it is empty, or one that group.ownName gives.
-func isDerivedGroup(group string, r revision) bool {
+func isDerivedGroup(group string, r ledger.Revision) bool {
 	for name, s := range r.Services {
 		if name == group || s.Spec != nil && slices.Contains(store.LocalVolumes(s.Spec), group) {
 			return true
@@ -140,7 +141,7 @@ func summarizeService(changes specfields.Changes, before, after *swarm.ServiceSp
 		case c.IsInList && c.Kind != specfields.Variable && c.Action == specfields.Removed:
 			summary = append(summary, describeRemovedEntry(c))
 		default:
-			changed = append(changed, project.Field{Path: shownPath(c), Old: c.Old, New: c.New, Title: titleOf(c)})
+			changed = append(changed, project.Field{Path: ledger.ShownPath(c), Old: c.Old, New: c.New, Title: ledger.TitleOf(c)})
 		}
 	}
 	summary = slices.Compact(summary) // Each option of an entry has given the same line.
@@ -178,8 +179,8 @@ func describeRemovedEntry(c specfields.Change) string {
 // describeOwnPorts describes the ports of a spec that the other one lacks, or has in another form.
 func describeOwnPorts(spec, other *swarm.ServiceSpec) string {
 	own := *spec
-	own.EndpointSpec = &swarm.EndpointSpec{Ports: slices.DeleteFunc(slices.Clone(publishedPorts(spec)), func(port swarm.PortConfig) bool {
-		return slices.Contains(publishedPorts(other), port) && slices.Equal(hostaddr.Of(spec.Labels, port), hostaddr.Of(other.Labels, port))
+	own.EndpointSpec = &swarm.EndpointSpec{Ports: slices.DeleteFunc(slices.Clone(ledger.PublishedPorts(spec)), func(port swarm.PortConfig) bool {
+		return slices.Contains(ledger.PublishedPorts(other), port) && slices.Equal(hostaddr.Of(spec.Labels, port), hostaddr.Of(other.Labels, port))
 	})}
 	return strings.Join(describePorts(&own), ", ")
 }
@@ -317,17 +318,17 @@ func describeSecrets(before, after *swarm.ServiceSpec, files map[string]file) (s
 		uses := map[string]string{}
 		for _, ref := range spec.TaskTemplate.ContainerSpec.Secrets {
 			name := cmp.Or(strings.TrimPrefix(files[ref.SecretName].shownPath(packedBinds), "./"), "secret "+ref.SecretName)
-			uses[name] += string(encode(ref))
+			uses[name] += string(ledger.Encode(ref))
 		}
 		for _, m := range mountsIn(spec) {
 			if inProject := packed.PathOf(m); inProject != "" {
-				uses[strings.TrimPrefix(inProject, "./")] += string(encode(m))
+				uses[strings.TrimPrefix(inProject, "./")] += string(ledger.Encode(m))
 			}
 		}
 		return uses
 	}
 	was, is := byName(before), byName(after)
-	for _, name := range keys(was, is) {
+	for _, name := range ledger.SortedKeys(was, is) {
 		switch {
 		case was[name] == "":
 			summary = append(summary, name+" added")

@@ -9,13 +9,14 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestSummaryMatchesMountsByTarget(t *testing.T) {
 	type mounts = []mount.Mount
-	revisionOf := func(list mounts) revision {
+	revisionOf := func(list mounts) ledger.Revision {
 		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Mounts: list}}}
-		return revision{Services: map[string]service{"web": {Spec: spec}}}
+		return ledger.Revision{Services: map[string]ledger.Service{"web": {Spec: spec}}}
 	}
 	share := func(password string) mount.Mount {
 		driver := &mount.Driver{Options: map[string]string{"o": "key=" + password}}
@@ -44,13 +45,13 @@ func TestSummaryMatchesMountsByTarget(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			from, to := revisionOf(c.before), revisionOf(c.after)
-			changes := compare(from, to)
+			changes := ledger.Compare(from, to)
 			summarize(changes, from, to, nil, &redact.Values{Confidential: []string{"hunter2-old", "hunter2-new"}})
 
 			if got := strings.Join(changes[0].Summary, "; "); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
-			if fields := string(encode(changes[0].Fields)); strings.Contains(fields, "hunter2") {
+			if fields := string(ledger.Encode(changes[0].Fields)); strings.Contains(fields, "hunter2") {
 				t.Errorf("the fields show a credential: %s", fields)
 			}
 		})

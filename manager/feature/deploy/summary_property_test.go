@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/redact"
 	"skein/manager/api/route"
 	"skein/manager/api/specfields"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 )
 
@@ -64,7 +65,7 @@ var randomLists = []struct {
 	}},
 }
 
-func revisionWithLists(lists [][]listItem) revision {
+func revisionWithLists(lists [][]listItem) ledger.Revision {
 	c := &swarm.ContainerSpec{DNSConfig: &swarm.DNSConfig{}}
 	spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: c, Placement: &swarm.Placement{}}, EndpointSpec: &swarm.EndpointSpec{}}
 	spec.Labels = map[string]string{}
@@ -73,7 +74,7 @@ func revisionWithLists(lists [][]listItem) revision {
 			randomLists[i].add(spec, c, item)
 		}
 	}
-	return revision{Services: map[string]service{"web": {Spec: spec}}}
+	return ledger.Revision{Services: map[string]ledger.Service{"web": {Spec: spec}}}
 }
 
 // editAtRandom returns a copy of a list after a few edits.
@@ -135,7 +136,7 @@ func TestAPlanNamesExactlyTheEntriesThatChange(t *testing.T) {
 
 		// A new image makes it an update even if only the order of variables differs.
 		is.TaskTemplate.ContainerSpec.Image = "new"
-		changes := compare(from, to)
+		changes := ledger.Compare(from, to)
 		summarize(changes, from, to, nil, &redact.Values{})
 		summary, verbose := strings.Join(changes[0].Summary, "; "), fmt.Sprint(changes[0].Fields)
 
@@ -178,7 +179,7 @@ func TestWhichOrdersOfVariablesAreAnUpdate(t *testing.T) {
 			specWith := func(env string) *swarm.ServiceSpec {
 				return &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Env: strings.Fields(env)}}}
 			}
-			if got := !sameSpec(specWith(test.before), specWith(test.after)); got != test.want {
+			if got := !ledger.SameSpec(specWith(test.before), specWith(test.after)); got != test.want {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
 		})

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
@@ -19,12 +20,12 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 	grouped := func(group, volume string) string {
 		return `"Labels":{"skein.volume.group":"` + group + `"},` + container(`"Mounts":[{"Type":"volume","Source":"`+volume+`"}]`)
 	}
-	revisionOf := func(fields string) revision {
+	revisionOf := func(fields string) ledger.Revision {
 		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{}}}
 		if err := json.Unmarshal([]byte("{"+fields+"}"), spec); err != nil {
 			t.Fatal(err)
 		}
-		return revision{Services: map[string]service{"web": {Spec: spec}}}
+		return ledger.Revision{Services: map[string]ledger.Service{"web": {Spec: spec}}}
 	}
 	bind := container(`"Mounts":[{"Source":"/a","BindOptions":{"CreateMountpoint":true}}]`)
 	files := map[string]file{"conf-1": {path: "./app.conf"}, "conf-2": {path: "./app.conf"}}
@@ -59,19 +60,19 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		{"", `"Labels":{"skein.backup.pg.schedule":"@daily"}`, "the same settings, written differently"},
 	} {
 		from, to := revisionOf(row.before), revisionOf(row.after)
-		changes := compare(from, to)
+		changes := ledger.Compare(from, to)
 		summarize(changes, from, to, files, nil)
 		if got := strings.Join(changes[0].Summary, "; "); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.after, got, row.want)
 		}
 	}
 
-	changeOf := func(from, to revision) project.Change {
-		changes := compare(from, to)
+	changeOf := func(from, to ledger.Revision) project.Change {
+		changes := ledger.Compare(from, to)
 		summarize(changes, from, to, files, nil)
 		return changes[0]
 	}
-	if c := changeOf(revision{}, revisionOf(`"Labels":{"skein.cron.schedule":"@daily"}`)); !strings.Contains(strings.Join(c.Summary, ""), "@daily") {
+	if c := changeOf(ledger.Revision{}, revisionOf(`"Labels":{"skein.cron.schedule":"@daily"}`)); !strings.Contains(strings.Join(c.Summary, ""), "@daily") {
 		t.Errorf("a new cron job lacks its schedule: %+v", c)
 	}
 	byDeployer := revisionOf(container(`"Mounts":[{"Target":"/a","VolumeOptions":{"Labels":{"skein.volume.stack":"shop"}}}]`))
@@ -88,7 +89,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		{Kind: project.KindFile, Name: "./app.conf", Action: project.Update, Internal: true},
 		{Kind: project.KindFile, Name: "./of-a-new-service", Action: project.Create},
 	} {
-		changes := append(compare(from, to), project.Change{Kind: want.Kind, Name: want.Name, Action: want.Action})
+		changes := append(ledger.Compare(from, to), project.Change{Kind: want.Kind, Name: want.Name, Action: want.Action})
 		summarize(changes, from, to, files, nil)
 		if changes[1].Internal != want.Internal {
 			t.Errorf("%s: Internal is %v", want.Name, changes[1].Internal)

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -25,7 +26,7 @@ func withOwnData(name, image string, options ...option) project.Service {
 func (c *cluster) deployAsPlanned(stack string, services ...project.Service) map[string]int {
 	c.Helper()
 	var p project.Project
-	c.must(nil, json.Unmarshal([]byte(strings.ReplaceAll(string(encode(shop(services...))), "shop", stack)), &p))
+	c.must(nil, json.Unmarshal([]byte(strings.ReplaceAll(string(ledger.Encode(shop(services...))), "shop", stack)), &p))
 	plan := ask[project.Plan](c, post+"plan", stack, p)
 	c.await(ask[project.Deploy](c, post+"apply", stack, p), project.Succeeded)
 

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -123,13 +124,13 @@ func (s *server) turn(ctx context.Context, r feature.Request) (project.Turn, err
 
 // latestTurn refuses a locked stack: a lock says no, not later.
 func latestTurn(tx store.ReadTx, name string) (turn project.Turn, _ error) {
-	st := stacks.Get(tx, name).Value
+	st := ledger.Stacks.Get(tx, name).Value
 	if st.Lock != nil {
 		return turn, errLocked(name, st.Lock)
 	}
-	if st.latest() != 0 {
-		turn.Latest = project.ID(name, st.latest())
-		turn.Busy = active.Get(tx, turn.Latest).Version != 0
+	if st.Latest() != 0 {
+		turn.Latest = project.ID(name, st.Latest())
+		turn.Busy = ledger.Active.Get(tx, turn.Latest).Version != 0
 	}
 	return turn, nil
 }

@@ -10,6 +10,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
+	"skein/manager/api/specdefault"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -28,28 +30,28 @@ func (p *pass) fail(f failure) {
 	if f.asBefore != "" {
 		p.keepChanges(f)
 	}
-	fallback := fallbacks.Get(p.tx, p.Stack).Value
+	fallback := ledger.Fallbacks.Get(p.tx, p.Stack).Value
 	whyNoRollback := cmp.Or(f.whyNoRollback, p.noRollback(fallback, f.cause))
 	if whyNoRollback == "" {
 		if err := p.returnData(fallback); err != nil {
 			// Either all secrets and configs return or none does, so the writes so far are dropped.
-			p.tx.changes = nil
+			p.tx.Changes = nil
 			whyNoRollback = err.Error()
 		}
 	}
 	if whyNoRollback != "" {
-		p.log("Not rolling back: %s", whyNoRollback)
+		p.Log("Not rolling back: %s", whyNoRollback)
 		for _, st := range p.Steps {
 			p.stopHook(st)
 		}
-		p.end(p.tx, project.Failed, f.cause)
+		p.End(p.tx, project.Failed, f.cause)
 		return
 	}
 	p.State = project.RollingBack
 	p.Cause = f.cause
 	p.Progress = p.now
-	p.log("Rolling back: %s", f.cause.Message)
-	p.dropPlan(p.tx)
+	p.Log("Rolling back: %s", f.cause.Message)
+	p.DropPlan(p.tx)
 	p.undoSteps(fallback)
 	p.undoPlaceholders()
 	p.returnDependsOn()
@@ -63,7 +65,7 @@ func (p *pass) fail(f failure) {
 }
 
 // noRollback says why the stack cannot be rolled back, whatever has failed. It is empty if it can.
-func (p *pass) noRollback(fallback revision, cause *project.Cause) string {
+func (p *pass) noRollback(fallback ledger.Revision, cause *project.Cause) string {
 	switch {
 	case p.Options.NoRollback:
 		return "it was turned off for this deploy"
@@ -77,25 +79,25 @@ func (p *pass) noRollback(fallback revision, cause *project.Cause) string {
 }
 
 // stopHook removes a hook that has not ended: it must not run when its deploy is over. It reports whether it did.
-func (p *pass) stopHook(st *step) bool {
+func (p *pass) stopHook(st *ledger.Step) bool {
 	svc := p.service(st.Name)
-	isHook := svc != nil && hookOf(svc.Spec) != ""
+	isHook := svc != nil && ledger.HookOf(svc.Spec) != ""
 	startedByDeploy := st.State == project.Running && st.Action != ""
 	if !isHook || !startedByDeploy {
 		return false
 	}
-	remove(p.tx, svc)
-	p.log("Removing service %s", st.Name)
+	ledger.RemoveService(p.tx, svc)
+	p.Log("Removing service %s", st.Name)
 	st.State = project.Failed
 	return true
 }
 
 // returnData takes back the versions of secrets and configs that the deploy made current.
-func (p *pass) returnData(fallback revision) error {
-	for _, id := range keys(fallback.Data) {
+func (p *pass) returnData(fallback ledger.Revision) error {
+	for _, id := range ledger.SortedKeys(fallback.Data) {
 		before := fallback.Data[id].Version
 		deployed := p.target.Data[id].Version
-		if before == deployed || protected(p.Options, id) {
+		if before == deployed || ledger.Protected(p.Options, id) {
 			continue
 		}
 		// If somebody has rotated a secret during the deploy, its earlier content may have leaked and must not come back.
@@ -111,8 +113,8 @@ func (p *pass) returnData(fallback revision) error {
 }
 
 // undoSteps returns the services that the deploy has changed to what they were.
-func (p *pass) undoSteps(fallback revision) {
-	data := capture(p.tx, p.Stack).settings().undo(fallback.settings(), p.target.settings()).Data
+func (p *pass) undoSteps(fallback ledger.Revision) {
+	data := ledger.Capture(p.tx, p.Stack).Settings().Undo(fallback.Settings(), p.target.Settings()).Data
 	var ways []*wayBack
 	returning := map[string]*swarm.ServiceSpec{}  // nil: the service is removed
 	for _, st := range slices.Backward(p.Steps) { // ports are handed back as they were handed over
@@ -141,7 +143,7 @@ func (p *pass) undoSteps(fallback revision) {
 	for _, way := range ways {
 		name := way.step.Name
 		if way.isEditedByOthers {
-			p.log("Leaving service %s: somebody else has changed it", name)
+			p.Log("Leaving service %s: somebody else has changed it", name)
 			p.Cause.Message += ". Service " + name + " was not rolled back, because somebody else has changed it"
 		} else {
 			p.undo(*way, fallback.Services[name], revised[name])
@@ -165,7 +167,7 @@ func (p *pass) handDataBack(ways []*wayBack) {
 		taker := queue[0]
 
 		for _, holder := range ways {
-			if !holder.isEditedByOthers || !takesOverData(specNow(taker), taker.spec, specNow(holder), holder.spec) {
+			if !holder.isEditedByOthers || !ledger.TakesOverData(specNow(taker), taker.spec, specNow(holder), holder.spec) {
 				continue
 			}
 
@@ -178,17 +180,17 @@ func (p *pass) handDataBack(ways []*wayBack) {
 
 // wayBack is what the rollback does with one service.
 type wayBack struct {
-	step             *step
+	step             *ledger.Step
 	isEditedByOthers bool               // so the service stays as it is
 	spec             *swarm.ServiceSpec // nil: the service is removed
 	keepsEdits       bool               // spec has somebody's edits outside the task template
 }
 
 // returnOf returns the way back of a service. It is nil for a job, and for a service that is gone and is to stay so.
-func (p *pass) returnOf(st *step, was service, data revise.Settings) *wayBack {
+func (p *pass) returnOf(st *ledger.Step, was ledger.Service, data revise.Settings) *wayBack {
 	have, wrote := p.service(st.Name), p.target.Services[st.Name].Spec
 	staysGone := have == nil && (was.Spec == nil || wrote != nil)
-	if staysGone || was.Spec != nil && runsWhenWritten(was.Spec) {
+	if staysGone || was.Spec != nil && ledger.RunsWhenWritten(was.Spec) {
 		return nil
 	}
 
@@ -201,7 +203,7 @@ func (p *pass) returnOf(st *step, was service, data revise.Settings) *wayBack {
 	}
 
 	left := p.specAsLeft(st, have)
-	facts := st.facts()
+	facts := factsOf(st)
 	facts.fate = p.fateOf(st, have, left, p.status[st.Name])
 	if !judgeFacts(facts).goesBack {
 		// Whoever has rolled the service back by hand has only been quicker.
@@ -221,43 +223,43 @@ func (p *pass) returnOf(st *step, was service, data revise.Settings) *wayBack {
 
 // hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes and the gates and
 // maintenance of its routes.
-func (p *pass) hasReturned(have *store.Service, was service) bool {
+func (p *pass) hasReturned(have *store.Service, was ledger.Service) bool {
 	gates := protection.RollBackGates(protection.Change{Before: []*swarm.ServiceSpec{have.Spec}, After: []*swarm.ServiceSpec{was.Spec}})
 	plain := func(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
-		return specWithoutMaintenance(*revise.WithoutKeptLabels(spec))
+		return ledger.SpecWithoutMaintenance(*revise.WithoutKeptLabels(spec))
 	}
-	isAsBefore := sameApartFromSender(plain(have.Spec), plain(gates.ApplyTo(was.Spec)))
+	isAsBefore := ledger.SameApartFromSender(plain(have.Spec), plain(gates.ApplyTo(was.Spec)))
 	return isAsBefore && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
 }
 
 // undo writes what one service was.
-func (p *pass) undo(way wayBack, was service, revised revise.Revised) {
+func (p *pass) undo(way wayBack, was ledger.Service, revised revise.Revised) {
 	st := way.step
 	have := p.service(st.Name)
 
 	var returnsTo uint64 // 0: the lineage finds the revision by its spec
 	if way.keepsEdits {
 		returnsTo = newestRevisionLike(p.tx, have, was.Spec)
-		p.log("Keeping somebody else's edit of service %s: see \"skein service history %[1]s\"", st.Name)
+		p.Log("Keeping somebody else's edit of service %s: see \"skein service history %[1]s\"", st.Name)
 	}
 
 	was.Spec = revised.Spec()
 	switch {
 	case was.Spec == nil:
-		remove(p.tx, have)
-		p.log("Removing service %s", st.Name)
+		ledger.RemoveService(p.tx, have)
+		p.Log("Removing service %s", st.Name)
 	case have != nil && p.hasReturned(have, was) && maps.Equal(have.Spec.Labels, was.Spec.Labels):
 		// Nothing is left to write.
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
-		rec := put(p.tx, have, was, revised, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
+		rec := ledger.PutService(p.tx, have, was, revised, ledger.RollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
 		rec.Author = lineage.AuthorSkein
 		rec.Note = revisionnote.DeployRollbackPrefix + p.ID
 		rec.ForgetPrevious = true
 		if have != nil {
 			lineage.NoteRollback(p.tx, have, rec, returnsTo)
 		}
-		p.logRoutine("Rolling back service %s", st.Name)
+		p.LogRoutine("Rolling back service %s", st.Name)
 	}
 	st.State = project.RollingBack
 	st.Written = p.now
@@ -295,7 +297,7 @@ func (p *pass) watchRollback() {
 		case status.Done || status.OnlyUnhealthy:
 			// A rollback cannot cure what the old tasks depend on, and to wait for that would keep out the deploy that does.
 			st.State = project.RolledBack
-		case status.Failure != nil && st.wasFailing():
+		case status.Failure != nil && st.WasFailing():
 			// It is as the deploy found it.
 			st.State = project.RolledBack
 		case status.Failure != nil:
@@ -305,13 +307,29 @@ func (p *pass) watchRollback() {
 	}
 	switch late := p.overdue(); {
 	case cause != nil:
-		p.end(p.tx, project.Failed, cause)
+		p.End(p.tx, project.Failed, cause)
 	case !p.hasStep(project.RollingBack):
 		p.admitFailingRoutes()
-		p.end(p.tx, project.RolledBack, nil)
+		p.End(p.tx, project.RolledBack, nil)
 	case p.Cancelled != "":
-		p.end(p.tx, project.Failed, &project.Cause{Message: "cancelled by " + p.Cancelled})
+		p.End(p.tx, project.Failed, &project.Cause{Message: "cancelled by " + p.Cancelled})
 	case late != nil:
-		p.end(p.tx, project.Failed, late.cause)
+		p.End(p.tx, project.Failed, late.cause)
 	}
+}
+
+// undoneSpec is the spec that a service returns to when the deploy fails. have is nil if the deploy has removed the service. data has the
+// versions of the stack's secrets and configs after the rollback, which the view of this pass does not show yet.
+func (p *pass) undoneSpec(have *store.Service, was, wrote *swarm.ServiceSpec, data revise.Settings) *swarm.ServiceSpec {
+	settings := maps.Clone(data)
+	if have != nil {
+		own := lineage.WorkingSettings(p.tx, have)
+		// A start from zero has no rolling update that could prove its version, so that may be what has failed, and not a rotation.
+		// To keep the rotation stops nothing here, and the former content may have leaked.
+		if specdefault.Replicas(was) == 0 {
+			own = own.WithRotations(p.tx, revise.SettingsOf(have.Spec))
+		}
+		maps.Copy(settings, own.Undo(revise.SettingsOf(was), revise.SettingsOf(wrote)))
+	}
+	return revise.Earlier(p.tx, was, settings)
 }

@@ -12,25 +12,25 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/specdefault"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
-	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/revisionnote"
 )
 
 // stakeIn is step.stake with what only the service can tell. found is its spec in the deploy's target.
-func (p *pass) stakeIn(st *step, svc *store.Service, found *swarm.ServiceSpec) stake {
-	if st.stake() == stakeNone && p.isUnproven(svc, found) {
-		return stakeUnproven
+func (p *pass) stakeIn(st *ledger.Step, svc *store.Service, found *swarm.ServiceSpec) ledger.Stake {
+	if st.Stake() == ledger.StakeNone && p.isUnproven(svc, found) {
+		return ledger.StakeUnproven
 	}
-	return st.stake()
+	return st.Stake()
 }
 
 // isUnproven reports whether the version in which the deploy has found a service has yet to work.
 func (p *pass) isUnproven(svc *store.Service, found *swarm.ServiceSpec) bool {
-	isInForce := hasTemplateOf(svc.Spec, found)
+	isInForce := ledger.HasTemplateOf(svc.Spec, found)
 	if svc.Job() {
-		return isInForce && !hasEverCompleted(p.tx, svc)
+		return isInForce && !ledger.HasEverCompleted(p.tx, svc)
 	}
 
 	if isInForce && lineage.Proven(p.tx, svc) {
@@ -67,7 +67,7 @@ func awaitsFirstStart(tx store.ReadTx, svc *store.Service) bool {
 	var change *api.Revision
 	replacesVersion := false
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
-		replacesVersion = !hasTemplateOf(lineage.DecodeSpec(r.SpecJson), svc.Spec)
+		replacesVersion = !ledger.HasTemplateOf(lineage.DecodeSpec(r.SpecJson), svc.Spec)
 		if !replacesVersion {
 			change = r
 		}
@@ -81,26 +81,8 @@ func awaitsFirstStart(tx store.ReadTx, svc *store.Service) bool {
 	return time.Duration(newest-change.Created) < specdefault.Monitor
 }
 
-// hasEverCompleted reports whether the current execution of a job has completed on any node, even one that is gone.
-func hasEverCompleted(tx store.ReadTx, job *store.Service) bool {
-	return servicestatus.HasCompleted(tx, job) || sawCompletion(tx, job)
-}
-
-// sawCompletion reports whether an earlier deploy has seen the current execution of a global job complete. Its tasks go with their nodes.
-func sawCompletion(tx store.ReadTx, job *store.Service) bool {
-	if job.Spec.Mode.GlobalJob == nil {
-		return false
-	}
-
-	return slices.ContainsFunc(history(tx, job.Spec.Labels[api.StackLabel]), func(rec *record) bool {
-		st := rec.step(job.Name)
-		isOfThisExecution := rec.State.Done() && rec.Ended.UnixNano() >= job.RevisionCreated()
-		return isOfThisExecution && st != nil && st.State == project.Succeeded && st.Ready > 0
-	})
-}
-
 // failureForLackOfProof is the failure of a deploy whose time is up, and that waits only for services that it has not changed.
-func (p *pass) failureForLackOfProof(late *step, cause *project.Cause) *failure {
+func (p *pass) failureForLackOfProof(late *ledger.Step, cause *project.Cause) *failure {
 	if p.service(late.Name).Job() {
 		cause.Message += ". This job was started before the deploy, and has not completed: let it complete, or take it out of the stack"
 	} else {
@@ -109,7 +91,9 @@ func (p *pass) failureForLackOfProof(late *step, cause *project.Cause) *failure 
 	}
 
 	// Without this, repeating the deploy would inherit all services, and roll them back for the same cause.
-	leavesFailure := func(st *step) bool { return st.State == project.Failed || st.State == project.Waiting && st.Inherited }
+	leavesFailure := func(st *ledger.Step) bool {
+		return st.State == project.Failed || st.State == project.Waiting && st.Inherited
+	}
 	stands := !slices.ContainsFunc(p.Steps, leavesFailure)
 
 	return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name, stands: stands}

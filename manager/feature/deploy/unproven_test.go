@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
@@ -38,7 +39,7 @@ func (c *cluster) besideLostNode(options ...option) (file func(web, worker strin
 }
 
 func (c *cluster) updateImage(name, image string) {
-	next := project.Service{Spec: *clone(c.service(name).Spec)}
+	next := project.Service{Spec: *ledger.Clone(c.service(name).Spec)}
 	next.Spec.TaskTemplate.ContainerSpec.Image = image
 	c.send(next)
 }
@@ -112,7 +113,7 @@ func TestDeployBesideAServiceWithoutNode(t *testing.T) {
 				}
 
 				next := file("v2", "v1")
-				next.Services[1].Spec = *clone(cl.service("worker").Spec)
+				next.Services[1].Spec = *ledger.Clone(cl.service("worker").Spec)
 				if c.failsWith == "" {
 					cl.deploy(next, project.Succeeded)
 					return

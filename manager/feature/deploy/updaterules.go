@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -12,24 +13,17 @@ import (
 	"skein/manager/store/updatestate"
 )
 
-// updateRules are what a deploy tells the orchestrator about a service beside its spec: see package updatestate.
-type updateRules struct {
-	KeepsFallback   bool `json:",omitempty"`
-	DefaultOrder    bool `json:",omitempty"`
-	OptionalOverlap bool `json:",omitempty"`
-}
-
 // planUpdateRules returns the rules for a service of the project, given its spec as it will be stored.
-func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *swarm.ServiceSpec) updateRules {
-	if !hasStartFirst(spec) || p.intent == project.IntentRollback {
-		return updateRules{}
+func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *swarm.ServiceSpec) ledger.UpdateRules {
+	if !ledger.HasStartFirst(spec) || p.intent == project.IntentRollback {
+		return ledger.UpdateRules{}
 	}
 	// A canary keeps all old tasks by itself. Docker's commands keep Docker's pace.
 	canary, _ := rollout.Parse(spec.Labels) // control has checked them
-	rules := updateRules{KeepsFallback: canary == nil && !p.intent.FollowsDocker()}
+	rules := ledger.UpdateRules{KeepsFallback: canary == nil && !p.intent.FollowsDocker()}
 
 	rules.OptionalOverlap = p.leavesOrderOpen(want)
-	if have := tx.ServiceByName(spec.Name); p.intent.EditsRunningSpecs() && have != nil && hasStartFirst(have.Spec) {
+	if have := tx.ServiceByName(spec.Name); p.intent.EditsRunningSpecs() && have != nil && ledger.HasStartFirst(have.Spec) {
 		// A stored spec cannot tell who has chosen its order.
 		rules.OptionalOverlap = updatestate.Read(tx, have.Id).OptionalOverlap
 	}
@@ -47,35 +41,6 @@ func (p *planner) namesStopFirst(want project.Service) *bool {
 		return nil // The note does not count for this spec, and a rollback needs it again.
 	}
 	return new(config != nil && config.Order == swarm.UpdateOrderStopFirst)
-}
-
-// noteStopFirst is also for a service that the deploy does not write, since to name the default order need not change its spec.
-func noteStopFirst(tx store.WriteTx, want service) {
-	if want.NamesStopFirst != nil && *want.NamesStopFirst != updatestate.Read(tx, want.ID).NamedStopFirst {
-		tx.Add(updatestate.SetNamedStopFirst(want.ID, *want.NamesStopFirst))
-	}
-}
-
-// writeUpdateRules stores the rules together with the service. A rollback has no file that could change them.
-func (r *record) writeUpdateRules(tx store.WriteTx, want service) {
-	if want.Rules.KeepsFallback {
-		tx.Add(updatestate.SetKeepsFallback(want.ID, true))
-	}
-	if want.Pace.LeftToSkein {
-		tx.Add(updatestate.SetPace(want.ID, want.Pace))
-	}
-	if r.Source != project.FromProject {
-		return
-	}
-
-	switch have := updatestate.Read(tx, want.ID); {
-	case want.Rules.DefaultOrder == have.DefaultOrder && want.Rules.OptionalOverlap == have.OptionalOverlap:
-	case have.OptionalOverlap && !hasStartFirst(want.Spec): // The note does not count for this spec, and a rollback needs it again.
-	case want.Rules.OptionalOverlap:
-		tx.Add(updatestate.SetOptionalOverlap(want.ID))
-	default:
-		tx.Add(updatestate.SetDefaultOrder(want.ID, want.Rules.DefaultOrder))
-	}
 }
 
 // paceOf is for a service whose file names none. Batches grow to a quarter of the replicas, since most tasks reserve none of the memory

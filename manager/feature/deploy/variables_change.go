@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/variables"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -50,7 +51,7 @@ func (s *server) changeVariables(ctx context.Context, r feature.Request, body pr
 	var rollout *request
 	err := s.update(ctx, func(tx store.WriteTx) (err error) {
 		if rec := withKey(tx, r.Ref, body.Key); rec != nil {
-			out.Deploy = new(rec.shown())
+			out.Deploy = new(rec.Shown())
 			return nil
 		}
 		rollout, err = change.storeOrRollOut(tx)
@@ -65,7 +66,7 @@ func (s *server) changeVariables(ctx context.Context, r feature.Request, body pr
 	return out, err
 }
 
-func (c *variableChange) names() []string { return slices.Concat(keys(c.Set), c.Unset) }
+func (c *variableChange) names() []string { return slices.Concat(ledger.SortedKeys(c.Set), c.Unset) }
 
 func (c *variableChange) check() error {
 	switch count := len(c.names()); {
@@ -97,7 +98,7 @@ func (c *variableChange) check() error {
 func (c *variableChange) describe() string {
 	var parts []string
 	if len(c.Set) > 0 {
-		parts = append(parts, "set "+strings.Join(keys(c.Set), ", "))
+		parts = append(parts, "set "+strings.Join(ledger.SortedKeys(c.Set), ", "))
 	}
 	if len(c.Unset) > 0 {
 		parts = append(parts, "unset "+strings.Join(c.Unset, ", "))
@@ -127,7 +128,7 @@ func (c *variableChange) applyTo(before appvars.Set, revision uint64) appvars.Se
 		}
 	}
 	// The notes of what was unset make room, the oldest first.
-	unset := slices.DeleteFunc(keys(after.Variables), func(name string) bool { return after.Variables[name].Value != nil })
+	unset := slices.DeleteFunc(ledger.SortedKeys(after.Variables), func(name string) bool { return after.Variables[name].Value != nil })
 	slices.SortStableFunc(unset, func(a, b string) int { return after.Variables[a].Changed.Compare(after.Variables[b].Changed) })
 	for _, name := range unset[:max(0, len(unset)-maxVariables)] {
 		delete(after.Variables, name)
@@ -160,7 +161,7 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
 	if count := len(set.Values()); count > maxVariables {
 		return nil, errkind.Invalid("stack %s would have %d variables, but can store at most %d: unset some", c.stack, count, maxVariables)
 	}
-	if len(encode(set)) > maxSetBytes {
+	if len(ledger.Encode(set)) > maxSetBytes {
 		return nil, errkind.Invalid("stack %s would have more than %d KiB of variables: unset some, or make large ones secrets", c.stack, maxSetBytes>>10)
 	}
 	if !c.Previews {
@@ -170,7 +171,7 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
 		c.rememberValues(tx)
 	}
 	now := time.Now().UTC()
-	stored.Log = append(stored.Log[max(0, len(stored.Log)+1-keptRevisions):], appvars.Entry{Key: c.Key, Deploy: project.Deploy{
+	stored.Log = append(stored.Log[max(0, len(stored.Log)+1-ledger.KeptRevisions):], appvars.Entry{Key: c.Key, Deploy: project.Deploy{
 		Stack: c.stack, Verdict: project.Verdict{State: project.Succeeded}, Source: project.FromEnv,
 		Author: c.author.String(), ClaimedBy: c.claimedBy, Message: c.Message, Started: now, Ended: now,
 	}})
@@ -180,11 +181,11 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
 }
 
 func nextRevision(tx store.ReadTx, stack string) uint64 {
-	if updates := unstoredUpdates(tx, stack); len(updates) > 0 {
+	if updates := ledger.UnstoredUpdates(tx, stack); len(updates) > 0 {
 		return updates[0].Revision + 1
 	}
-	latest := stacks.Get(tx, stack).Value.latest()
-	if latest == 0 && len(capture(tx, stack).Services) > 0 {
+	latest := ledger.Stacks.Get(tx, stack).Value.Latest()
+	if latest == 0 && len(ledger.Capture(tx, stack).Services) > 0 {
 		latest = 1 // The first deploy will adopt the stack as it is.
 	}
 	return latest + 1
@@ -192,9 +193,9 @@ func nextRevision(tx store.ReadTx, stack string) uint64 {
 
 // checkUnset refuses a name that is no variable: whoever misspells a leaked key must not believe it gone.
 func (c *variableChange) checkUnset(tx store.ReadTx, set appvars.Set) error {
-	known := keys(set.Variables)
+	known := ledger.SortedKeys(set.Variables)
 	if !c.Previews {
-		for _, v := range folderVariables(appvars.SourceAt(tx, c.stack, appvars.AfterAllRevisions), capture(tx, c.stack), appvars.InForce(tx, c.stack)) {
+		for _, v := range folderVariables(appvars.SourceAt(tx, c.stack, appvars.AfterAllRevisions), ledger.Capture(tx, c.stack), appvars.InForce(tx, c.stack)) {
 			known = append(known, v.Name)
 		}
 	}
@@ -214,8 +215,8 @@ func (c *variableChange) warn(format string, args ...any) {
 
 // rollout returns the deploy that gives the running stack its variables after the change; nil if it has them.
 func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*request, error) {
-	current := capture(tx, c.stack)
-	c.stackWas = digest(current)
+	current := ledger.Capture(tx, c.stack)
+	c.stackWas = ledger.Digest(current)
 	c.version = appvars.InForce(tx, c.stack).Version
 	if c.Checked != "" && c.Checked != checked(current, nil) {
 		return nil, errChanged(c.stack)
@@ -228,7 +229,7 @@ func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*request, er
 	}
 	values := appvars.Inherited(tx, c.stack).Values()
 	maps.Copy(values, own.Values())
-	app := appOf(tx, current, sourceInForce(tx, c.stack))
+	app := ledger.AppOf(tx, current, ledger.SourceInForce(tx, c.stack))
 	app.Scopes = own.Scopes
 	app.Recipients = appvars.Inherited(tx, c.stack).Recipients()
 	maps.Copy(app.Recipients, own.Recipients())
@@ -246,14 +247,14 @@ func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*request, er
 }
 
 // explain warns of each place that the change does not reach, and reports whether it reaches any.
-func (c *variableChange) explain(effects []variables.Effect, current revision, deployed project.Source) (changes bool, _ error) {
+func (c *variableChange) explain(effects []variables.Effect, current ledger.Revision, deployed project.Source) (changes bool, _ error) {
 	if deployed.Deploy == "" || deployed.Outdated {
 		c.warn("the last deploy of stack %s sent no Compose file: where that has ${NAME} inside another value, run \"skein deploy\" to be sure that it changes", c.stack)
 	}
 	for _, e := range effects {
 		place := variables.Place(e.Use)
 		spec := current.Services[e.Object].Spec
-		isJob := e.Kind != project.UseSecret && e.Kind != project.UseConfig && spec != nil && runsWhenWritten(spec)
+		isJob := e.Kind != project.UseSecret && e.Kind != project.UseConfig && spec != nil && ledger.RunsWhenWritten(spec)
 		switch {
 		case variables.NeedsFiles(e.Use) && deployed.Values[e.Variable] == c.Set[e.Variable]:
 		case e.Kind == project.UseBuild:
@@ -270,7 +271,7 @@ func (c *variableChange) explain(effects []variables.Effect, current revision, d
 			changes = changes || e.Changed
 		}
 	}
-	for _, name := range keys(c.Set) {
+	for _, name := range ledger.SortedKeys(c.Set) {
 		if !slices.ContainsFunc(effects, func(e variables.Effect) bool { return e.Variable == name }) {
 			c.warn("no service uses %s: set it again with --service NAME to give it to one", name)
 		}

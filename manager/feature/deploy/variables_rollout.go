@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 	"skein/manager/api/variables"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/updatestate"
@@ -27,10 +28,10 @@ func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []v
 		Project: project.Project{Options: c.Options}, intent: project.IntentVariables,
 		stack: c.stack, author: c.author, claimedBy: c.claimedBy, change: c,
 	}
-	deployed := lastDeployed(tx, c.stack)
-	for _, name := range keys(app.Services) {
+	deployed := ledger.LastDeployed(tx, c.stack)
+	for _, name := range ledger.SortedKeys(app.Services) {
 		spec, ofFile := app.Services[name], deployed.Services[name]
-		if runsWhenWritten(spec) {
+		if ledger.RunsWhenWritten(spec) {
 			continue
 		}
 		req.Services = append(req.Services, project.Service{
@@ -40,7 +41,7 @@ func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []v
 		req.verified = append(req.verified, api.ImagesOf(spec)...) // when it was deployed
 	}
 	changed := func(kind project.UseKind, all map[string]*swarm.SecretSpec) (list []swarm.SecretSpec) {
-		for _, name := range keys(all) {
+		for _, name := range ledger.SortedKeys(all) {
 			if slices.ContainsFunc(effects, func(e variables.Effect) bool { return e.Kind == kind && e.Object == name && e.Changed }) {
 				list = append(list, *all[name])
 			}
@@ -58,16 +59,6 @@ func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []v
 	return req
 }
 
-// lastDeployed returns the newest stored revision that was not rolled back.
-func lastDeployed(tx store.ReadTx, stack string) revision {
-	for _, rec := range history(tx, stack) {
-		if rec.State != project.RolledBack {
-			return revisions.Get(tx, rec.ID).Value
-		}
-	}
-	return revision{}
-}
-
 func errVariablesChanged(stack string) error {
 	return errkind.Conflict("the variables of stack %s have changed since this deploy read them: nothing was changed; run it again", stack)
 }
@@ -80,13 +71,13 @@ func (p *planner) planVariables(context.Context) (err error) {
 		switch {
 		case p.intent == project.IntentVariables:
 			p.rec.Source = project.FromEnv
-			if p.change.version != set.Version || p.change.stackWas != digest(p.before) {
+			if p.change.version != set.Version || p.change.stackWas != ledger.Digest(p.before) {
 				err = errChanged(p.stack)
 			}
 		case p.intent == project.IntentRollback:
 			p.warnOfLastChange(tx)
-			p.tell(p.returnsTo.warnings)
-			if p.returnsTo.variablesVersion != set.Version {
+			p.tell(p.returnsTo.OfVariables)
+			if p.returnsTo.VariablesVersion != set.Version {
 				err = errVariablesChanged(p.stack)
 			}
 		case p.Source != nil:
@@ -105,7 +96,7 @@ func (p *planner) planVariables(context.Context) (err error) {
 
 // checkSource refuses a project whose client has read the record before its last change. Its images may be built with the earlier values.
 func (p *planner) checkSource(tx store.ReadTx, set appvars.Set) error {
-	if len(encode(p.Source)) > project.MaxSource {
+	if len(ledger.Encode(p.Source)) > project.MaxSource {
 		return errkind.Invalid("the Compose files and variables of stack %s have more than %d bytes: split it", p.stack, project.MaxSource)
 	}
 	deployed := appvars.SourceAt(tx, p.stack, appvars.AfterAllRevisions)
@@ -136,8 +127,8 @@ func (p *planner) noteOverridden(names, reported []string) {
 
 // imposeVariables applies the variables to a project that comes without its source, as far as the stored files tell where they go.
 func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
-	p.Services, p.Secrets, p.Configs = clone(p.Services), clone(p.Secrets), clone(p.Configs)
-	app := emptyApp(sourceInForce(tx, p.stack))
+	p.Services, p.Secrets, p.Configs = ledger.Clone(p.Services), ledger.Clone(p.Secrets), ledger.Clone(p.Configs)
+	app := ledger.EmptyApp(ledger.SourceInForce(tx, p.stack))
 	app.Scopes = appvars.ScopesOf(tx, p.stack)
 	app.Recipients = set.Recipients()
 	for i, s := range p.Services {
@@ -150,11 +141,11 @@ func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 		app.Configs[config.Name] = &p.Configs[i]
 	}
 	var overridden []string
-	for _, e := range app.Apply(set.Values(), keys(set.Values())) {
+	for _, e := range app.Apply(set.Values(), ledger.SortedKeys(set.Values())) {
 		if e.Err != nil {
 			p.warn(fmt.Sprintf("%s may lack the value that was set for %s: this client does not read the stack's variables, so use \"skein deploy\"", variables.Place(e.Use), e.Variable))
 		} else if e.Changed {
-			overridden = withName(overridden, e.Variable)
+			overridden = ledger.WithName(overridden, e.Variable)
 		}
 	}
 	p.noteOverridden(overridden, nil)
@@ -169,17 +160,17 @@ func (p *planner) keepHeldVariables(tx store.ReadTx, set appvars.Set) {
 	}
 
 	// After a failed deploy or the rollback of one service, what runs may have keys from other files than those in force.
-	deployed := appOf(tx, lastDeployed(tx, p.stack), sourceInForce(tx, p.stack))
+	deployed := ledger.AppOf(tx, ledger.LastDeployed(tx, p.stack), ledger.SourceInForce(tx, p.stack))
 	deployed.Recipients = set.Recipients()
 	holders := deployed.FindHolders(values)
 
-	p.Services = clone(p.Services)
+	p.Services = ledger.Clone(p.Services)
 	for i := range p.Services {
 		spec := &p.Services[i].Spec
 		if spec.TaskTemplate.ContainerSpec == nil {
 			continue
 		}
-		for _, name := range keys(holders) {
+		for _, name := range ledger.SortedKeys(holders) {
 			entry := project.Use{Kind: project.UseEnv, Key: name}
 			if slices.Contains(holders[name], spec.Name) && variables.Read(spec, entry) == nil {
 				variables.Write(spec, entry, []string{values[name]})
@@ -190,8 +181,8 @@ func (p *planner) keepHeldVariables(tx store.ReadTx, set appvars.Set) {
 
 // warnOfLastChange is for whoever expects a rollback to undo "skein env", and would get older code instead.
 func (p *planner) warnOfLastChange(tx store.ReadTx) {
-	past := history(tx, p.stack)
-	i := slices.IndexFunc(past, func(rec *record) bool { return rec.State != project.RolledBack })
+	past := ledger.History(tx, p.stack)
+	i := slices.IndexFunc(past, func(rec *ledger.Record) bool { return rec.State != project.RolledBack })
 	if i < 0 || past[i].Source != project.FromEnv || past[i].Revision <= p.returnsTo.Revision {
 		return
 	}
@@ -226,8 +217,8 @@ func (p *planner) keepWhatFilesSaid(context.Context) error {
 		return nil
 	}
 	p.view(func(tx store.ReadTx) {
-		p.target.completeFrom(lastDeployed(tx, p.stack))
-		past := history(tx, p.stack)
+		p.target.CompleteFrom(ledger.LastDeployed(tx, p.stack))
+		past := ledger.History(tx, p.stack)
 		for _, st := range p.rec.Steps {
 			st.FailureAction = sentFailureAction(past, st.Name)
 		}
@@ -235,9 +226,9 @@ func (p *planner) keepWhatFilesSaid(context.Context) error {
 	return nil
 }
 
-func sentFailureAction(history []*record, service string) string {
+func sentFailureAction(history []*ledger.Record, service string) string {
 	for _, rec := range history {
-		if st := rec.step(service); st != nil && rec.State != project.RolledBack && rec.Source != project.FromRollback {
+		if st := rec.Step(service); st != nil && rec.State != project.RolledBack && rec.Source != project.FromRollback {
 			return st.FailureAction
 		}
 	}
@@ -257,22 +248,22 @@ func (p *pass) returnVariables() {
 	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: stored.Undo.Variables, Scopes: stored.Undo.Scopes}
 	stored.Undo, stored.UndoOf = appvars.Set{}, ""
 	p.tx.Add(appvars.Stacks.Expect(p.Stack, doc.Version), appvars.Stacks.Put(p.Stack, stored))
-	p.log("Returning the variables to their earlier values")
+	p.Log("Returning the variables to their earlier values")
 }
 
 // warnOfLostVariables is for docker stack deploy, which writes the services by itself.
-func (p *pass) warnOfLostVariables(target revision) {
+func (p *pass) warnOfLostVariables(target ledger.Revision) {
 	values := appvars.InForce(p.tx, p.Stack).Values()
 	if len(values) == 0 {
 		return
 	}
 	var lost []string
-	app := appOf(p.tx, target, sourceInForce(p.tx, p.Stack))
+	app := ledger.AppOf(p.tx, target, ledger.SourceInForce(p.tx, p.Stack))
 	app.Scopes = appvars.ScopesOf(p.tx, p.Stack)
 	app.Recipients = appvars.InForce(p.tx, p.Stack).Recipients()
-	for _, e := range app.Apply(values, keys(values)) {
+	for _, e := range app.Apply(values, ledger.SortedKeys(values)) {
 		if e.Changed {
-			lost = withName(lost, e.Variable)
+			lost = ledger.WithName(lost, e.Variable)
 		}
 	}
 	if len(lost) > 0 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api/variables"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -24,7 +25,7 @@ func (c *variableChange) findRecipients(tx store.ReadTx, before appvars.Set) err
 	if len(c.Set) == 0 || len(c.Services) > maxVariables {
 		return errkind.Invalid("services can be named only for variables that are set, and at most %d", maxVariables)
 	}
-	app := appOf(tx, capture(tx, c.stack), sourceInForce(tx, c.stack))
+	app := ledger.AppOf(tx, ledger.Capture(tx, c.stack), ledger.SourceInForce(tx, c.stack))
 	named, err := c.namedServices(tx, app)
 	if err != nil {
 		return err
@@ -39,10 +40,10 @@ func (c *variableChange) findRecipients(tx store.ReadTx, before appvars.Set) err
 		slices.Sort(all)
 		c.recipients[name] = slices.Compact(all)
 	}
-	for _, e := range app.ApplyByName(before.Values(), keys(before.Values())) {
+	for _, e := range app.ApplyByName(before.Values(), ledger.SortedKeys(before.Values())) {
 		_, isChanged := c.Set[e.Variable]
 		if wasAdded := e.Text == nil && e.File == ""; wasAdded && isChanged {
-			c.recipients[e.Variable] = withName(c.recipients[e.Variable], variables.ServiceKey(app.Services[e.Object]))
+			c.recipients[e.Variable] = ledger.WithName(c.recipients[e.Variable], variables.ServiceKey(app.Services[e.Object]))
 		}
 	}
 	return nil
@@ -52,11 +53,11 @@ func (c *variableChange) findRecipients(tx store.ReadTx, before appvars.Set) err
 func (c *variableChange) namedServices(tx store.ReadTx, app variables.App) (named []string, _ error) {
 	var deployed []string
 	for _, spec := range app.Services {
-		deployed = withName(deployed, variables.ServiceKey(spec))
+		deployed = ledger.WithName(deployed, variables.ServiceKey(spec))
 	}
 	// Such a service gets the variable from the deploy that creates it.
-	for _, svc := range placeholdersOf(tx, c.stack) {
-		deployed = withName(deployed, variables.ServiceKey(svc.Spec))
+	for _, svc := range ledger.PlaceholdersOf(tx, c.stack) {
+		deployed = ledger.WithName(deployed, variables.ServiceKey(svc.Spec))
 	}
 	for _, key := range c.Services {
 		if !slices.Contains(deployed, key) {
@@ -78,8 +79,8 @@ func (c *variableChange) namedServices(tx store.ReadTx, app variables.App) (name
 
 // warnOfOwnValues is for a named service to which the files give another value under the variable's name.
 func (c *variableChange) warnOfOwnValues(app variables.App, effects []variables.Effect) {
-	for _, service := range keys(app.Services) {
-		for _, name := range keys(c.Set) {
+	for _, service := range ledger.SortedKeys(app.Services) {
+		for _, name := range ledger.SortedKeys(c.Set) {
 			reaches := func(e variables.Effect) bool { return e.Variable == name && e.Object == service && e.Key == name }
 			if slices.Contains(c.recipients[name], variables.ServiceKey(app.Services[service])) && !slices.ContainsFunc(effects, reaches) {
 				c.warn("%s keeps the value that the Compose file gives its %s: write \"%[2]s: ${%[2]s}\" there, and deploy", service, name)
@@ -90,17 +91,17 @@ func (c *variableChange) warnOfOwnValues(app variables.App, effects []variables.
 
 // imposeRecipients is for a client that reads the stack's variables, but not yet the services that were named for them.
 func (p *planner) imposeRecipients(tx store.ReadTx, set appvars.Set) {
-	app := emptyApp(*p.Source)
+	app := ledger.EmptyApp(*p.Source)
 	app.Recipients = set.Recipients()
 	if p.Source.Origins != nil || len(app.Recipients) == 0 {
 		return
 	}
 	app.Scopes = appvars.ScopesOf(tx, p.stack)
-	p.Services = clone(p.Services)
+	p.Services = ledger.Clone(p.Services)
 	for i, s := range p.Services {
 		if s.Spec.TaskTemplate.ContainerSpec != nil {
 			app.Services[s.Spec.Name] = &p.Services[i].Spec
 		}
 	}
-	app.ApplyByName(set.Values(), keys(app.Recipients))
+	app.ApplyByName(set.Values(), ledger.SortedKeys(app.Recipients))
 }

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func settingFor(service, name, value string) project.VariableChange {
@@ -83,7 +84,7 @@ func TestAComparisonOfRevisionsHidesVariables(t *testing.T) {
 			for i := range numbers {
 				var revision endpoint.Revision
 				c.must(nil, json.Unmarshal(list.Json[i], &revision))
-				if got := string(encode(revision.FromOther)); !strings.Contains(got, "MOTTO") || strings.Count(got, "fox") != want {
+				if got := string(ledger.Encode(revision.FromOther)); !strings.Contains(got, "MOTTO") || strings.Count(got, "fox") != want {
 					c.Errorf("with ShowCredentials %v: %s", show, got)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/redact"
 	"skein/manager/api/variables"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/volumes"
@@ -23,7 +24,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		source.Builds = withoutInputs(source.Builds)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
-		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
+		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, ledger.Capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.OthersImages = othersImages(tx, r.Ref, source, userOf(tx, r.Author))
 		out.EnvFilesByProject = envFilesByProject(tx, source.Inputs.Project)
@@ -44,17 +45,17 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 
 // describeRemoval completes the record of a stack without services. Only its last revision has the values that env_file gave them.
 func describeRemoval(tx store.ReadTx, record *project.Record) {
-	st := stacks.Get(tx, record.Stack).Value
-	if st.latest() == 0 || len(servicesOf(tx, record.Stack)) > 0 {
+	st := ledger.Stacks.Get(tx, record.Stack).Value
+	if st.Latest() == 0 || len(ledger.ServicesOf(tx, record.Stack)) > 0 {
 		return
 	}
-	if st.PurgedAt == st.latest() {
+	if st.PurgedAt == st.Latest() {
 		record.Purged = true
 		return
 	}
 
 	record.RemovedEnv = map[string][]string{}
-	for name, svc := range lastDeployed(tx, record.Stack).Services {
+	for name, svc := range ledger.LastDeployed(tx, record.Stack).Services {
 		if container := svc.Spec.TaskTemplate.ContainerSpec; container != nil {
 			record.RemovedEnv[name] = container.Env
 		}
@@ -90,7 +91,7 @@ func withoutUnset(source project.Source, set appvars.Set) project.Source {
 
 func listVariables(set appvars.Set, r feature.Request) []project.Variable {
 	list := []project.Variable{}
-	for _, name := range keys(set.Values()) {
+	for _, name := range ledger.SortedKeys(set.Values()) {
 		v := set.Variables[name]
 		list = append(list, project.Variable{
 			Name: name, Value: *v.Value, Origin: project.OriginSet, Author: v.Author, Changed: v.Changed, Services: v.Services,
@@ -103,10 +104,10 @@ func listVariables(set appvars.Set, r feature.Request) []project.Variable {
 // variablesInForce lists those that were set. It finds out where they are missing by applying them to a copy of what runs.
 func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source) []project.Variable {
 	set, own := appvars.InForce(tx, r.Ref), appvars.Stacks.Get(tx, r.Ref).Value.Own
-	app := appOf(tx, capture(tx, r.Ref), appvars.WithChanges(source, own))
+	app := ledger.AppOf(tx, ledger.Capture(tx, r.Ref), appvars.WithChanges(source, own))
 	app.Scopes = own.Scopes
 	app.Recipients = set.Recipients()
-	effects := app.Apply(set.Values(), keys(set.Values()))
+	effects := app.Apply(set.Values(), ledger.SortedKeys(set.Values()))
 	list := listVariables(set, r)
 	for i := range list {
 		v := &list[i]
@@ -121,9 +122,9 @@ func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source)
 			if variables.NeedsFiles(effect.Use) {
 				pending = appvars.ChangedSince(source, set.Variables[v.Name]) && source.Values[v.Name] != v.Value
 			}
-			v.UsedBy = withName(v.UsedBy, cmp.Or(effect.Object, effect.Key))
+			v.UsedBy = ledger.WithName(v.UsedBy, cmp.Or(effect.Object, effect.Key))
 			if pending {
-				v.Pending = withName(v.Pending, cmp.Or(effect.Object, effect.Key))
+				v.Pending = ledger.WithName(v.Pending, cmp.Or(effect.Object, effect.Key))
 			}
 		}
 	}
@@ -131,7 +132,7 @@ func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source)
 }
 
 // folderVariables lists what the last deploy took from its shell and its env files, unless it was set since.
-func folderVariables(source project.Source, current revision, set appvars.Set) (list []project.Variable) {
+func folderVariables(source project.Source, current ledger.Revision, set appvars.Set) (list []project.Variable) {
 	users := map[[2]string][]string{} // by name and value, since two env files may disagree
 
 	envFileKeys := variables.EnvFileKeys{}
@@ -152,7 +153,7 @@ func folderVariables(source project.Source, current revision, set appvars.Set) (
 			values[use.Key] = value
 		}
 		for name, value := range values {
-			users[[2]string{name, value}] = withName(users[[2]string{name, value}], cmp.Or(use.Object, use.Key))
+			users[[2]string{name, value}] = ledger.WithName(users[[2]string{name, value}], cmp.Or(use.Object, use.Key))
 		}
 	}
 	for pair, usedBy := range users {
@@ -161,13 +162,5 @@ func folderVariables(source project.Source, current revision, set appvars.Set) (
 		}
 	}
 	slices.SortFunc(list, func(a, b project.Variable) int { return slices.Compare(a.UsedBy, b.UsedBy) })
-	return list
-}
-
-// withName adds a name to a sorted list that lacks it.
-func withName(list []string, name string) []string {
-	if i, found := slices.BinarySearch(list, name); !found {
-		return slices.Insert(list, i, name)
-	}
 	return list
 }

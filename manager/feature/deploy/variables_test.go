@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/account"
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 )
@@ -166,7 +167,7 @@ func TestValuesAreShownOnlyOnRequest(t *testing.T) {
 			ask[any](c, "GET /skein/stacks/{id}/record", "shop", nil), ask[any](c, "GET /skein/stacks/{id}/diff", "shop", nil),
 			ask[any](c, "GET /skein/deploys/{id}", outcome.Deploy.ID, nil),
 		} {
-			if text := string(encode(shown)); strings.Contains(text, "mauve") || !strings.Contains(text, "COLOUR") {
+			if text := string(ledger.Encode(shown)); strings.Contains(text, "mauve") || !strings.Contains(text, "COLOUR") {
 				c.Errorf("want the name without the value: %s", text)
 			}
 		}
@@ -196,7 +197,7 @@ func TestTheFileOutlivesManyChanges(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		first := c.fromFiles("a", "leaked")
 		c.deploy(first, project.Succeeded)
-		for i := range 2 * keptRevisions {
+		for i := range 2 * ledger.KeptRevisions {
 			c.changeVariables(settingOf("PASS", fmt.Sprint(i)))
 		}
 		c.webHas("a x1 [URL=pg://39@db] 39")

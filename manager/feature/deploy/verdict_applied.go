@@ -21,18 +21,18 @@ func (p *pass) finish() {
 	}
 
 	for _, note := range p.heard.Notes {
-		p.log("%s", note)
+		p.Log("%s", note)
 	}
 	p.Warnings = append(p.Warnings, p.heard.Warnings...)
 	p.warnOfKilledTasks()
 	p.warnOfStopsOutOfMemory()
 	p.completeFinishedUpdates()
 
-	if shortfall := cmp.Or(p.lostEdit(), siteFailure); shortfall != nil {
+	if shortfall := cmp.Or(lostEditOf(p.Record), siteFailure); shortfall != nil {
 		p.fail(p.failureAfterApplying(shortfall))
 		return
 	}
-	p.end(p.tx, project.Succeeded, nil)
+	p.End(p.tx, project.Succeeded, nil)
 }
 
 // failureAfterApplying is the failure of a deploy that has made all its changes, while the result is not what its files say. Nothing is

@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/runtime/reason"
 )
@@ -22,7 +23,7 @@ func (p *pass) completeFinishedUpdates() {
 			continue
 		}
 
-		if st.stake().isResponsible() && servicestatus.ExitedInPlaceOfRunning(p.tx.Task(svc.UpdateStatus.Why().Name)) {
+		if st.Stake().IsResponsible() && servicestatus.ExitedInPlaceOfRunning(p.tx.Task(svc.UpdateStatus.Why().Name)) {
 			const text = `warning: service %s was running, but its new version has exited with 0 and is not restarted. If it should keep running: skein rollback %s`
 			p.Warnings = append(p.Warnings, fmt.Sprintf(text, svc.Name, p.Stack))
 		}
@@ -39,7 +40,7 @@ func (p *pass) completeFinishedUpdates() {
 			completed.State = string(swarm.UpdateStateRollbackCompleted)
 			completed.Message = "rollback completed"
 		}
-		p.tx.Add(expectService(svc))
+		p.tx.Add(ledger.ExpectService(svc))
 		p.tx.Add(&api.Change{Kind: &api.Change_UpdateStatus{UpdateStatus: completed}})
 	}
 }

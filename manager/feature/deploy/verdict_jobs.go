@@ -7,24 +7,10 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
-
-// isBackgroundJob reports whether a service is a job that is no hook, and on which no service depends.
-func (r revision) isBackgroundJob(name string) bool {
-	spec := r.Services[name].Spec
-	if spec == nil || !runsWhenWritten(spec) || hookOf(spec) != "" {
-		return false
-	}
-
-	for _, svc := range r.Services {
-		if _, dependsOnIt := svc.DependsOn[name]; dependsOnIt {
-			return false
-		}
-	}
-	return true
-}
 
 // leaveBackgroundJobs takes back the retry of failed background jobs where it would fail another change, and names the unfinished ones.
 func (p *planner) leaveBackgroundJobs(tx store.ReadTx) {
@@ -32,15 +18,15 @@ func (p *planner) leaveBackgroundJobs(tx store.ReadTx) {
 		return
 	}
 
-	isRetry := func(st *step) bool { return st.Action == project.Run && p.target.isBackgroundJob(st.Name) }
-	isChange := func(st *step) bool { return st.Action != "" && !isRetry(st) }
+	isRetry := func(st *ledger.Step) bool { return st.Action == project.Run && p.target.IsBackgroundJob(st.Name) }
+	isChange := func(st *ledger.Step) bool { return st.Action != "" && !isRetry(st) }
 	changesMore := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, isChange)
 
 	for _, st := range p.rec.Steps {
 		if isRetry(st) && changesMore && !p.repeatsDeployThatRan(tx, st.Name) {
 			st.Action = ""
 		}
-		if st.Action != "" || !p.target.isBackgroundJob(st.Name) {
+		if st.Action != "" || !p.target.IsBackgroundJob(st.Name) {
 			continue
 		}
 
@@ -49,7 +35,7 @@ func (p *planner) leaveBackgroundJobs(tx store.ReadTx) {
 		switch {
 		case status.Failure != nil:
 			p.NoticeAbout(project.Informs, st.Name, "this unchanged job has failed, and is not run again. To retry it, deploy once more without changes")
-		case status.Patient || !status.Done && !hasEverCompleted(tx, job):
+		case status.Patient || !status.Done && !ledger.HasEverCompleted(tx, job):
 			p.NoticeAbout(project.Informs, st.Name, "this unchanged job has not completed, and the deploy does not wait for it")
 		}
 	}
@@ -58,23 +44,23 @@ func (p *planner) leaveBackgroundJobs(tx store.ReadTx) {
 // repeatsDeployThatRan reports whether the last deploy had the same services, and ran a job. If it was rolled back for that job, its
 // repetition has changes too, and must not succeed without the job.
 func (p *planner) repeatsDeployThatRan(tx store.ReadTx, job string) bool {
-	last := loadLatest(tx, p.stack)
-	if last == nil || last.step(job) == nil || last.step(job).Action == "" {
+	last := ledger.LoadLatest(tx, p.stack)
+	if last == nil || last.Step(job) == nil || last.Step(job).Action == "" {
 		return false
 	}
 
-	deployed := revisions.Get(tx, last.ID).Value
+	deployed := ledger.Revisions.Get(tx, last.ID).Value
 	differs := func(name string) bool {
-		return deployed.Services[name].Spec == nil || versionInStack(deployed.byNames(name)) != versionInStack(p.target.byNames(name))
+		return deployed.Services[name].Spec == nil || ledger.VersionInStack(deployed.ByNames(name)) != ledger.VersionInStack(p.target.ByNames(name))
 	}
-	return !slices.ContainsFunc(keys(p.target.Services), differs)
+	return !slices.ContainsFunc(ledger.SortedKeys(p.target.Services), differs)
 }
 
 // leavesJobAlone reports whether a step is that of an unchanged background job that is not done. No rollback writes a job, so the
 // revision needs no proof of it.
-func (p *pass) leavesJobAlone(st *step) bool {
+func (p *pass) leavesJobAlone(st *ledger.Step) bool {
 	// Docker's stack deploy writes each job, which runs it again.
-	if st.Action != "" || p.Source == project.FromDocker || !p.target.isBackgroundJob(st.Name) {
+	if st.Action != "" || p.Source == project.FromDocker || !p.target.IsBackgroundJob(st.Name) {
 		return false
 	}
 

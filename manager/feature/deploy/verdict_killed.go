@@ -33,7 +33,7 @@ type orderedStop struct {
 func (p *pass) noteStops() {
 	for _, st := range p.Steps {
 		svc := p.service(st.Name)
-		if svc == nil || !st.stake().isResponsible() || st.Written.IsZero() {
+		if svc == nil || !st.Stake().IsResponsible() || st.Written.IsZero() {
 			continue
 		}
 

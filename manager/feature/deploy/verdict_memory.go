@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"skein/manager/api"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -48,7 +49,7 @@ func (p *pass) ranOutOfMemory(svc *store.Service, t store.TaskRef) bool {
 
 	// A new task that starts first may fill the node before the old one is told to stop.
 	isOld := t.Created() < p.Started.UnixNano() && t.Revision() != svc.Revision
-	return isOld && why.Node != "" && hasStartFirst(svc.Spec)
+	return isOld && why.Node != "" && ledger.HasStartFirst(svc.Spec)
 }
 
 func describeStopsOutOfMemory(svc *store.Service, killed []*store.Task) string {
@@ -62,7 +63,7 @@ func describeStopsOutOfMemory(svc *store.Service, killed []*store.Task) string {
 	switch {
 	case node == "":
 		return fmt.Sprintf("warning: %s %s: raise its memory limit", who, what)
-	case hasStartFirst(svc.Spec):
+	case ledger.HasStartFirst(svc.Spec):
 		return fmt.Sprintf(`warning: %s %s: add memory to node %s, or set "order: stop-first" in update_config`, who, what, node)
 	}
 	return fmt.Sprintf("warning: %s %s: add memory to node %s, or run fewer tasks there", who, what, node)

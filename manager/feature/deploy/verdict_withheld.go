@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -21,15 +22,15 @@ const maxWithheld = project.MaxFiles
 // waits for that before it starts the task, so the verdict cannot come first.
 func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict) {
 	svc := tx.Service(task.ServiceID)
-	rec := loadLatest(tx, svc.Spec.Labels[api.StackLabel])
+	rec := ledger.LoadLatest(tx, svc.Spec.Labels[api.StackLabel])
 	if len(withheld) == 0 || rec == nil || rec.State.Done() {
 		return
 	}
 
 	node := tx.Node(task.NodeID).GetHostname()
 	before, after := map[string]bool{}, map[string]bool{}
-	fallbacks.Get(tx, rec.Stack).Value.markData(before)
-	revisions.Get(tx, rec.ID).Value.markData(after)
+	ledger.Fallbacks.Get(tx, rec.Stack).Value.MarkData(before)
+	ledger.Revisions.Get(tx, rec.ID).Value.MarkData(after)
 	if rec.State == project.RollingBack {
 		before, after = after, before
 	}
@@ -49,25 +50,25 @@ func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict)
 		}
 	}
 
-	unchanged := digest(rec)
-	if added := rec.addWithheld(inCheckout, node, project.WithheldCheckout); len(added) > 0 {
+	unchanged := ledger.Digest(rec)
+	if added := addWithheld(rec, inCheckout, node, project.WithheldCheckout); len(added) > 0 {
 		rec.Warnings = append(rec.Warnings, "warning: "+describeCheckout(added, node))
-		rec.noteLostEdit(svc.Name, node, added, fmt.Sprintf(`update the Git checkout there, and run "skein restart %s"%s`, svc.Name, otherCure))
+		noteLostEdit(rec, svc.Name, node, added, fmt.Sprintf(`update the Git checkout there, and run "skein restart %s"%s`, svc.Name, otherCure))
 	}
-	if added := rec.addWithheld(changed, node, project.WithheldChanged); len(added) > 0 {
+	if added := addWithheld(rec, changed, node, project.WithheldChanged); len(added) > 0 {
 		rec.Warnings = append(rec.Warnings, "warning: "+describeChanged(added, node, svc.Name))
-		rec.noteLostEdit(svc.Name, node, added, fmt.Sprintf(`move the node's version away, and run "skein restart %s"`, svc.Name))
+		noteLostEdit(rec, svc.Name, node, added, fmt.Sprintf(`move the node's version away, and run "skein restart %s"`, svc.Name))
 	}
-	if digest(rec) != unchanged {
-		rec.save(tx)
+	if ledger.Digest(rec) != unchanged {
+		rec.Save(tx)
 	}
 }
 
 // noteLostEdit has the deploy end as failed, once it has made all its changes.
-func (r *record) noteLostEdit(service, node string, files []file, cure string) {
+func noteLostEdit(r *ledger.Record, service, node string, files []file, cure string) {
 	// A rollback is the way out of trouble, so it goes through with what it can bring back.
 	mayFail := r.Source == project.FromProject && r.State == project.Running
-	st := r.step(service)
+	st := r.Step(service)
 	if !mayFail || st == nil || st.LostEdit != nil {
 		return
 	}
@@ -77,8 +78,8 @@ func (r *record) noteLostEdit(service, node string, files []file, cure string) {
 	st.LostEdit.Node = node
 }
 
-// lostEdit returns the first edit of the deploy that a task has started without, or nil. The warnings name all of them.
-func (r *record) lostEdit() *project.Cause {
+// lostEditOf returns the first edit of the deploy that a task has started without, or nil. The warnings name all of them.
+func lostEditOf(r *ledger.Record) *project.Cause {
 	for _, st := range r.Steps {
 		if st.LostEdit != nil {
 			return st.LostEdit
@@ -90,7 +91,7 @@ func (r *record) lostEdit() *project.Cause {
 // checkoutCure returns further sentences about a file in a bind of the whole project, whose checkout may be that of an earlier release.
 func checkoutCure(spec *swarm.ServiceSpec, c seedConflict) string {
 	folder, _, _ := project.ParseSeedTarget(c.Target)
-	for _, m := range bindsOf(spec) {
+	for _, m := range ledger.BindsOf(spec) {
 		if path.Clean(m.Target) == folder && isWholeProject(project.Bind{Path: c.wanted.bind}) {
 			return ". " + describeFixedCheckout(c.wanted.bind, m)
 		}
@@ -99,7 +100,7 @@ func checkoutCure(spec *swarm.ServiceSpec, c seedConflict) string {
 }
 
 // addWithheld returns the files that are new to the record. Each task that shares a folder reports the same ones.
-func (r *record) addWithheld(files []file, node, reason string) (added []file) {
+func addWithheld(r *ledger.Record, files []file, node, reason string) (added []file) {
 	for _, f := range files {
 		entry := project.WithheldFile{Path: f.path, Node: node, Reason: reason}
 		if len(r.Withheld) < maxWithheld && !slices.Contains(r.Withheld, entry) {

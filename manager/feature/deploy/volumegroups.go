@@ -16,6 +16,7 @@ import (
 	loadapi "skein/manager/api/load"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -48,7 +49,7 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 			nodes, grouped := g.deployed(tx)
 			if len(nodes) > 1 {
 				why = fmt.Sprintf("they have volumes on %s and %s: bring these to one node with \"skein volume mv\", and deploy again", nodes[0], nodes[1])
-				if slices.ContainsFunc(g.volumes, isPath) {
+				if slices.ContainsFunc(g.volumes, ledger.IsPath) {
 					why += `. Of a path, copy the files yourself, and run "skein volume adopt PATH NODE"`
 				}
 			}
@@ -80,7 +81,7 @@ func (g group) label() {
 
 // ownName is that of the first volume, or else of the first service: a path may be too long for a label.
 func (g group) ownName() string {
-	if isPath(g.volumes[0]) {
+	if ledger.IsPath(g.volumes[0]) {
 		return g.members[0].Name
 	}
 	return g.volumes[0]
@@ -99,7 +100,7 @@ func find(users map[string][]*swarm.ServiceSpec) (groups []group) {
 	taken, paths := map[*swarm.ServiceSpec]bool{}, map[*swarm.ServiceSpec][]string{}
 	var named, binds []string // a group keeps the name of its volume when it gets a path
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		if !isPath(name) {
+		if !ledger.IsPath(name) {
 			named = append(named, name)
 			continue
 		}
@@ -181,7 +182,7 @@ func (g group) wantedApart() string {
 // deployed returns the host names of the nodes where the members' volumes live, and whether a member is in a group already.
 func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 	catalog, wanted, homes := volumes.Open(tx, nil), map[string]bool{}, map[string]string{}
-	paths := slices.DeleteFunc(slices.Clone(g.volumes), func(name string) bool { return !isPath(name) })
+	paths := slices.DeleteFunc(slices.Clone(g.volumes), func(name string) bool { return !ledger.IsPath(name) })
 	for _, s := range g.members {
 		for _, v := range append(store.LocalVolumes(s), paths...) {
 			copies := catalog.Shared(v)

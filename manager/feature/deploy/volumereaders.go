@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -25,7 +26,7 @@ func groupReader(tx store.ReadTx, spec *swarm.ServiceSpec) {
 
 	// The choice is made once, when the mount is new. Otherwise a change in another stack would make an unchanged file a change.
 	if deployed := tx.ServiceByName(spec.Name); deployed != nil {
-		if name := deployed.Spec.Labels[store.LabelVolumeGroup]; slices.Contains(externalVolumes(spec), name) {
+		if name := deployed.Spec.Labels[store.LabelVolumeGroup]; slices.Contains(ledger.ExternalVolumesOf(spec), name) {
 			spec.Labels[store.LabelVolumeGroup] = name
 			return
 		}
@@ -49,22 +50,13 @@ func mayFollowVolume(spec *swarm.ServiceSpec) bool {
 	})
 }
 
-// externalVolumes returns the named volumes of a service that its stack does not create. Their mounts lack the stack's label.
-func externalVolumes(spec *swarm.ServiceSpec) []string {
-	return slices.DeleteFunc(store.LocalVolumes(spec), func(name string) bool {
-		return slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
-			return m.Source == name && m.VolumeOptions != nil && m.VolumeOptions.Labels[api.StackLabel] != ""
-		})
-	})
-}
-
 // newExternalVolumes returns those that the deployed service does not mount yet.
 func newExternalVolumes(tx store.ReadTx, spec *swarm.ServiceSpec) []string {
 	var mounted []string
 	if deployed := tx.ServiceByName(spec.Name); deployed != nil {
 		mounted = store.LocalVolumes(deployed.Spec)
 	}
-	return slices.DeleteFunc(externalVolumes(spec), func(name string) bool { return slices.Contains(mounted, name) })
+	return slices.DeleteFunc(ledger.ExternalVolumesOf(spec), func(name string) bool { return slices.Contains(mounted, name) })
 }
 
 // canRunBeside reports whether a volume has exactly one copy, on a node where a service may run and finds all of its other data.

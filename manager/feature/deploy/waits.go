@@ -3,6 +3,7 @@ package deploy
 import (
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/runtime/reason"
@@ -25,7 +26,7 @@ func (p *pass) portWait(status servicestatus.Status) string {
 }
 
 // whyLate returns the detail of a step whose time is up.
-func (p *pass) whyLate(late *step) string {
+func (p *pass) whyLate(late *ledger.Step) string {
 	status := p.status[late.Name]
 	if p.portWait(status) != "" {
 		return status.Detail // The wait has failed, so the advice is due.

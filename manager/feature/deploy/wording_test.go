@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // TestVerdictsGoByCodes wants the same end of each deploy when every message has other words.
@@ -35,7 +36,7 @@ func TestVerdictsGoByCodes(t *testing.T) {
 						cl.is(good)
 					}
 					if c.exit != 0 && (d.Cause.Task == "" || d.Cause.ExitCode == nil || *d.Cause.ExitCode != c.exit || time.Since(began) > time.Minute) {
-						cl.Errorf("after %v the cause is %s, want a task with exit code %d at once", time.Since(began), encode(d.Cause), c.exit)
+						cl.Errorf("after %v the cause is %s, want a task with exit code %d at once", time.Since(began), ledger.Encode(d.Cause), c.exit)
 					}
 				})
 			})

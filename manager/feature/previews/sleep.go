@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
@@ -117,7 +118,7 @@ func decide(tx store.ReadTx, stack string, services []*store.Service, u *use, ne
 	switch {
 	case doc.Version == 0 || doc.Value.Removing:
 		return nil, false
-	case deploy.Busy(tx, stack): // it wakes the services by itself
+	case ledger.Busy(tx, stack): // it wakes the services by itself
 		u.last = now
 		return nil, false
 	case now.After(doc.Value.Ends) && !frozen && deploy.Locked(tx, stack) == nil:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 	"skein/manager/store/stopstate"
@@ -75,7 +76,7 @@ func inTurn(tx store.ReadTx, stack string, rec stopstate.Record, left []*store.S
 		waiting = deploy.Waiting(tx, stack)
 	} else {
 		hasEnded := func(svc *store.Service) bool {
-			return slices.Contains(rec.Held, svc.Id) && deploy.LiveTasks(tx, svc) == 0
+			return slices.Contains(rec.Held, svc.Id) && ledger.LiveTasks(tx, svc) == 0
 		}
 		waiting = dependson.Of(tx, stack).NeededBy(slices.DeleteFunc(servicesOf(tx, stack), hasEnded))
 	}

@@ -11,7 +11,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/project"
 	"skein/manager/feature"
-	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/orchestrator"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -44,7 +44,7 @@ func (s *server) progress(_ context.Context, r feature.Request) (out project.Sto
 }
 
 func progressOfStop(tx store.ReadTx, svc *store.Service) project.Progress {
-	p := project.Progress{Name: svc.Name, State: project.Succeeded, Ready: deploy.LiveTasks(tx, svc)}
+	p := project.Progress{Name: svc.Name, State: project.Succeeded, Ready: ledger.LiveTasks(tx, svc)}
 	isWanted := func(t *store.Task) bool { return t.Desired <= api.TaskRunning && !t.State.Terminal() }
 
 	switch tasks := tx.TasksByService(svc.Id); {

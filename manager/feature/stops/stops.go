@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
@@ -84,7 +85,7 @@ func checkAtRest(tx store.WriteTx, stack string, services []*store.Service) erro
 	if err := deploy.Locked(tx, stack); err != nil {
 		return err
 	}
-	if deploy.Busy(tx, stack) {
+	if ledger.Busy(tx, stack) {
 		return errkind.Conflict(`stack %s is being deployed: wait for that with "skein deploy attach %[1]s", or end it with "skein deploy cancel %[1]s"`, stack)
 	}
 	if _, isPreview := previewstate.Get(tx, stack); isPreview {

@@ -1,4 +1,4 @@
-package deploy
+package ledger
 
 import (
 	"slices"
@@ -12,45 +12,45 @@ import (
 
 // abandonedVersions has the outcomes of the revisions that people have rolled back from.
 type abandonedVersions struct {
-	stacks   []revision
+	stacks   []Revision
 	services []abandonedService
 }
 
-func (a abandonedVersions) has(outcome revision) bool {
+func (a abandonedVersions) has(outcome Revision) bool {
 	if slices.ContainsFunc(a.services, func(left abandonedService) bool { return left.isIn(outcome) }) {
 		return true
 	}
-	return slices.ContainsFunc(a.stacks, func(left revision) bool { return alike(left.withoutJobs(), outcome.withoutJobs()) })
+	return slices.ContainsFunc(a.stacks, func(left Revision) bool { return alike(left.withoutJobs(), outcome.withoutJobs()) })
 }
 
 // abandonedService is the version that the rollback of one service has left.
 type abandonedService struct {
 	name    string
-	version string // a result of versionInStack
+	version string // a result of VersionInStack
 	foundIn uint64 // the revision of the stack that has it
 }
 
-func (a abandonedService) isIn(r revision) bool {
+func (a abandonedService) isIn(r Revision) bool {
 	spec := r.Services[a.name].Spec
-	return spec != nil && versionInStack(spec) == a.version
+	return spec != nil && VersionInStack(spec) == a.version
 }
 
 // isRecordedIn is isIn for a digest that an earlier release may have made, and that may so fit more than one version.
-func (a abandonedService) isRecordedIn(r revision) bool {
+func (a abandonedService) isRecordedIn(r Revision) bool {
 	spec := r.Services[a.name].Spec
-	return spec != nil && lineage.MatchesStoredVersion(specWithoutMaintenance(*spec), a.version)
+	return spec != nil && lineage.MatchesStoredVersion(SpecWithoutMaintenance(*spec), a.version)
 }
 
 // abandonedServices returns what a revision has left, if it is the rollback of a service. older has the revisions before it.
-func (p returnPoint) abandonedServices(older []returnPoint) (found []abandonedService) {
+func (p ReturnPoint) abandonedServices(older []ReturnPoint) (found []abandonedService) {
 	for name, digest := range p.Abandons {
 		// The digest covers the variables and passwords of its time, so it serves only to find the spec.
 		asRecorded := abandonedService{name: name, version: digest}
 		for _, earlier := range older {
 			// An automatic rollback is no revision, so the spec that it wrote may be stored only without the values that it kept.
-			forms := []revision{earlier.stored, earlier.stored.withGatesOf(p.stored), earlier.content, earlier.outcome}
+			forms := []Revision{earlier.Stored, earlier.Stored.withGatesOf(p.Stored), earlier.Content, earlier.outcome}
 			if slices.ContainsFunc(forms, asRecorded.isRecordedIn) {
-				version := versionInStack(earlier.outcome.Services[name].Spec)
+				version := VersionInStack(earlier.outcome.Services[name].Spec)
 				found = append(found, abandonedService{name: name, version: version, foundIn: earlier.Revision})
 			}
 		}
@@ -62,9 +62,9 @@ func (p returnPoint) abandonedServices(older []returnPoint) (found []abandonedSe
 
 // revisionsThatAbandon returns the two revisions which tell that somebody has rolled a service back from its version in a deploy: that
 // rollback, and what it has left. The result is empty if nobody has.
-func revisionsThatAbandon(tx store.ReadTx, deployed *record) []uint64 {
-	points := returnPoints(tx, deployed.Stack)
-	position := slices.IndexFunc(points, func(p returnPoint) bool { return p.ID == deployed.ID })
+func revisionsThatAbandon(tx store.ReadTx, deployed *Record) []uint64 {
+	points := ReturnPoints(tx, deployed.Stack)
+	position := slices.IndexFunc(points, func(p ReturnPoint) bool { return p.ID == deployed.ID })
 
 	for i, later := range points[:position] {
 		for _, left := range later.abandonedServices(points[i+1:]) {

@@ -1,10 +1,12 @@
-package deploy
+package ledger
 
 import (
 	"slices"
 
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
@@ -17,13 +19,13 @@ import (
 // ExternalVolumes returns the names, or templates of names, that a stack mounts as external. Those are the ones of its services, and
 // those that were external in the last revision that had them.
 func ExternalVolumes(tx store.ReadTx, stack string) (external []string) {
-	for _, svc := range servicesOf(tx, stack) {
+	for _, svc := range ServicesOf(tx, stack) {
 		external = append(external, borrowedVolumes(svc.Spec)...)
 	}
 
 	ownSince := map[string]bool{}
-	for _, rec := range history(tx, stack) {
-		specs := revisions.Get(tx, rec.ID).Value.allSpecs()
+	for _, rec := range History(tx, stack) {
+		specs := Revisions.Get(tx, rec.ID).Value.AllSpecs()
 		for _, spec := range specs {
 			external = append(external, slices.DeleteFunc(borrowedVolumes(spec), func(name string) bool { return ownSince[name] })...)
 		}
@@ -56,9 +58,9 @@ func historyProtectsVolume(tx store.ReadTx, stack string) (protects bool) {
 	return protects
 }
 
-// borrowedVolumes is externalVolumes with the cluster volumes that a service does not declare.
+// borrowedVolumes is ExternalVolumesOf with the cluster volumes that a service does not declare.
 func borrowedVolumes(spec *swarm.ServiceSpec) []string {
-	names := externalVolumes(spec)
+	names := ExternalVolumesOf(spec)
 	declared := declaredClusterVolumes(spec)
 	for _, m := range volume.ClusterMounts(spec.TaskTemplate.ContainerSpec) {
 		if !slices.Contains(declared, m.Source) {
@@ -74,4 +76,13 @@ func declaredClusterVolumes(spec *swarm.ServiceSpec) (names []string) {
 		names = append(names, request.Name)
 	}
 	return names
+}
+
+// ExternalVolumesOf returns the named volumes of a service that its stack does not create. Their mounts lack the stack's label.
+func ExternalVolumesOf(spec *swarm.ServiceSpec) []string {
+	return slices.DeleteFunc(store.LocalVolumes(spec), func(name string) bool {
+		return slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
+			return m.Source == name && m.VolumeOptions != nil && m.VolumeOptions.Labels[api.StackLabel] != ""
+		})
+	})
 }

@@ -1,4 +1,4 @@
-package deploy
+package ledger
 
 import (
 	"iter"
@@ -20,15 +20,15 @@ type pastDeploys struct {
 }
 
 type pastDeploy struct {
-	*record
-	services func() map[string]service
+	*Record
+	services func() map[string]Service
 }
 
 func pastDeploysOf(tx store.ReadTx, stack string) pastDeploys {
 	return pastDeploys{newestFirst: sync.OnceValue(func() (deploys []pastDeploy) {
-		for _, rec := range history(tx, stack) {
-			services := sync.OnceValue(func() map[string]service { return revisions.Get(tx, rec.ID).Value.Services })
-			deploys = append(deploys, pastDeploy{record: rec, services: services})
+		for _, rec := range History(tx, stack) {
+			services := sync.OnceValue(func() map[string]Service { return Revisions.Get(tx, rec.ID).Value.Services })
+			deploys = append(deploys, pastDeploy{Record: rec, services: services})
 		}
 		return deploys
 	})}
@@ -38,7 +38,7 @@ func (d pastDeploys) Specs() iter.Seq[*swarm.ServiceSpec] {
 	return func(yield func(*swarm.ServiceSpec) bool) {
 		for _, rec := range d.newestFirst() {
 			services := rec.services()
-			for _, name := range keys(services) {
+			for _, name := range SortedKeys(services) {
 				if !yield(services[name].Spec) {
 					return
 				}
@@ -49,7 +49,7 @@ func (d pastDeploys) Specs() iter.Seq[*swarm.ServiceSpec] {
 
 func (d pastDeploys) NamedReplicas(name string) bool {
 	for _, rec := range d.newestFirst() {
-		if rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.step(name) == nil {
+		if rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.Step(name) == nil {
 			continue
 		}
 		svc := rec.services()[name]
@@ -58,7 +58,7 @@ func (d pastDeploys) NamedReplicas(name string) bool {
 		}
 		if rec.Source != project.FromRollback {
 			// Docker's client and releases before 0.9.0 do not say. They write one replica for a file that names none.
-			replicas, replicated := replicasOfSpec(svc.Spec)
+			replicas, replicated := ReplicasOfSpec(svc.Spec)
 			return replicated && replicas != 1
 		}
 	}
@@ -68,12 +68,12 @@ func (d pastDeploys) NamedReplicas(name string) bool {
 // SetMaintenance looks at the last good deploy of the service, and at those since.
 func (d pastDeploys) SetMaintenance(name string, r route.Route) bool {
 	for _, rec := range d.newestFirst() {
-		if rec.Source == project.FromCluster || rec.step(name) == nil {
+		if rec.Source == project.FromCluster || rec.Step(name) == nil {
 			continue
 		}
-		routes := route.Of(rec.services()[name].asked())
+		routes := route.Of(rec.services()[name].Asked())
 		set := slices.ContainsFunc(routes, func(o route.Route) bool { return o.Same(r) && o.Maintenance })
-		if set || rec.isBaseline() {
+		if set || rec.IsBaseline() {
 			return set
 		}
 	}

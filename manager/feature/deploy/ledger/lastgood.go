@@ -1,7 +1,6 @@
-package deploy
+package ledger
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,32 +16,32 @@ import (
 
 // This file says what a rollback of a stack returns to.
 
-// returnPoint is a revision as a rollback would bring it back: with the settings that people have adjusted since.
-type returnPoint struct {
-	entry
-	// stored is the content as it was written, with the variables of its time.
-	stored revision
+// ReturnPoint is a revision as a rollback would bring it back: with the settings that people have adjusted since.
+type ReturnPoint struct {
+	Entry
+	// Stored is the content as it was written, with the variables of its time.
+	Stored Revision
 	// outcome is the content with the passwords and allowlists that a rollback would keep.
-	outcome  revision
-	settings stackSettings
-	// warnings say what the later changes of variables have made of it.
-	warnings         []revise.Warning
-	variablesVersion uint64
-	// keptSecrets has a warning for each secret that a later deploy has changed, and that does not go back.
-	keptSecrets []string
+	outcome  Revision
+	Settings StackSettings
+	// OfVariables say what the later changes of variables have made of it.
+	OfVariables      []revise.Warning
+	VariablesVersion uint64
+	// KeptSecrets has a warning for each secret that a later deploy has changed, and that does not go back.
+	KeptSecrets []string
 }
 
-// returnPoints returns all revisions of a stack, the newest first.
-func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
-	entries := unstoredUpdates(tx, name)
+// ReturnPoints returns all revisions of a stack, the newest first.
+func ReturnPoints(tx store.ReadTx, name string) (points []ReturnPoint) {
+	entries := UnstoredUpdates(tx, name)
 	newestDeploy := len(entries)
-	for _, rec := range history(tx, name) {
-		entries = append(entries, entry{rec, revisions.Get(tx, rec.ID).Value})
+	for _, rec := range History(tx, name) {
+		entries = append(entries, Entry{rec, Revisions.Get(tx, rec.ID).Value})
 	}
 	// The loop walks back in time. It starts with the settings in force, and undoes only what each revision has changed itself. So what
 	// people have scaled or rotated by hand stays in every point.
-	current := capture(tx, name)
-	settings := current.settings()
+	current := Capture(tx, name)
+	settings := current.Settings()
 	for service := range settings.Services {
 		settings.Services[service] = lineage.WorkingSettings(tx, tx.ServiceByName(service))
 	}
@@ -55,33 +54,33 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	for i, e := range entries {
 		// Releases before 0.9.0 did not note what a deploy found. The fallback tells for the newest one, and the revision before for
 		// the others.
-		var before stackSettings
-		older := slices.IndexFunc(entries[i+1:], entry.tookEffect)
+		var before StackSettings
+		older := slices.IndexFunc(entries[i+1:], Entry.TookEffect)
 		switch {
 		case e.Before != nil:
 			before = *e.Before
 		case i == newestDeploy:
-			before = fallbacks.Get(tx, name).Value.settings()
+			before = Fallbacks.Get(tx, name).Value.Settings()
 		case older >= 0:
-			before = entries[i+1+older].content.settings()
+			before = entries[i+1+older].Content.Settings()
 		}
-		after := e.content.settings()
+		after := e.Content.Settings()
 		own := settings
-		if !e.tookEffect() {
-			own = settings.undo(after, before) // Whoever asks for it by number wants its changes made again.
+		if !e.TookEffect() {
+			own = settings.Undo(after, before) // Whoever asks for it by number wants its changes made again.
 		}
 		content, warnings := e.asItWouldReturn(tx, own)
 		keptSecrets := e.explainKeptSecrets(own, keptFromDeploys)
-		points = append(points, returnPoint{
-			entry: entry{e.record, content}, stored: e.content, outcome: content.withGatesOf(current),
-			settings: own, warnings: warnings, variablesVersion: variablesVersion, keptSecrets: keptSecrets,
+		points = append(points, ReturnPoint{
+			Entry: Entry{e.Record, content}, Stored: e.Content, outcome: content.withGatesOf(current),
+			Settings: own, OfVariables: warnings, VariablesVersion: variablesVersion, KeptSecrets: keptSecrets,
 		})
 		if e.Source == project.FromEnv {
 			continue // The secrets that it has rotated stay, as after "secret update".
 		}
 		// The rollback of an update may be an entry too. Undoing that has made the update's changes again.
-		if e.tookEffect() || e.Source == project.FromUpdate {
-			fullyUndone := settings.undo(before, after)
+		if e.TookEffect() || e.Source == project.FromUpdate {
+			fullyUndone := settings.Undo(before, after)
 			undone := fullyUndone.withRotations(tx, settings)
 			for id, version := range undone.Data {
 				if version != fullyUndone.Data[id] {
@@ -105,9 +104,9 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 
 // explainKeptSecrets is for whoever expects a secret's file to go back with its deploy. Releases before 0.9.0 did not record that a
 // content came from a file, so it counts as a rotation by hand, which stays.
-func (e entry) explainKeptSecrets(afterRollback stackSettings, keptFromDeploys map[string]bool) (warnings []string) {
-	for _, id := range keys(e.content.Data) {
-		secret := e.content.Data[id]
+func (e Entry) explainKeptSecrets(afterRollback StackSettings, keptFromDeploys map[string]bool) (warnings []string) {
+	for _, id := range SortedKeys(e.Content.Data) {
+		secret := e.Content.Data[id]
 		if keptFromDeploys[id] && afterRollback.Data[id] != secret.Version {
 			warnings = append(warnings, fmt.Sprintf(`secret %s keeps a later content, which may have been a rotation by hand: `+
 				`bring back that of revision %d with "skein secret rollback --to %d %[1]s"`, secret.Name, e.Revision, secret.Version))
@@ -116,21 +115,16 @@ func (e entry) explainKeptSecrets(afterRollback stackSettings, keptFromDeploys m
 	return warnings
 }
 
-func (p *planner) warnOfKeptSecrets(context.Context) error {
-	p.warn(p.returnsTo.keptSecrets...)
-	return nil
-}
-
-func (e entry) tookEffect() bool { return e.State != project.RolledBack }
+func (e Entry) TookEffect() bool { return e.State != project.RolledBack }
 
 // writesJobs is false for revisions that only have the jobs which they found. Those may be left from a deploy that was rolled back.
-func (e entry) writesJobs() bool {
+func (e Entry) writesJobs() bool {
 	return e.Source != project.FromEnv && e.Source != project.FromUpdate && e.Source != project.FromRollback
 }
 
-// previousGood is the newest revision that is good, differs from the one in force, and that nobody has rolled back from; 0 if there is none.
-func previousGood(points []returnPoint, current revision) uint64 {
-	var inForce *revision
+// PreviousGood is the newest revision that is good, differs from the one in force, and that nobody has rolled back from; 0 if there is none.
+func PreviousGood(points []ReturnPoint, current Revision) uint64 {
+	var inForce *Revision
 	if len(current.Services) == 0 {
 		inForce = &current
 	}
@@ -138,24 +132,24 @@ func previousGood(points []returnPoint, current revision) uint64 {
 	leftByRollback := false
 	jobsAreDeployed := false // of the revision in force
 	for i, point := range points {
-		if !point.tookEffect() {
+		if !point.TookEffect() {
 			continue
 		}
 		if inForce == nil {
-			inForce = new(point.content.with(current.settings())) // It differs from the point after a rotation that failed.
+			inForce = new(point.Content.With(current.Settings())) // It differs from the point after a rotation that failed.
 			jobsAreDeployed = point.writesJobs()
 		}
 		if leftByRollback {
 			abandoned.stacks = append(abandoned.stacks, point.outcome)
 		}
 		// A deploy that has only changed the policies of volumes, or jobs, is a step too. Skipping it would bring back an older version unasked.
-		earlier, now := point.content, *inForce
+		earlier, now := point.Content, *inForce
 		if !jobsAreDeployed || !point.writesJobs() {
 			earlier, now = earlier.withoutJobs(), now.withoutJobs()
 		}
-		differs := !alike(earlier, now) || fields(policyLabels(earlier), policyLabels(now)) != nil
+		differs := !alike(earlier, now) || ChangedFields(policyLabels(earlier), policyLabels(now)) != nil
 		// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
-		if point.isGood() && differs && !abandoned.has(point.outcome) {
+		if point.IsGood() && differs && !abandoned.has(point.outcome) {
 			return point.Revision
 		}
 		leftByRollback = point.Source == project.FromRollback
@@ -168,31 +162,22 @@ func previousGood(points []returnPoint, current revision) uint64 {
 	return 0
 }
 
-// warnOfEmptyRollback keeps anybody from taking the success of such a rollback for the return of older code.
-func (p *planner) warnOfEmptyRollback(context.Context) error {
-	if p.intent == project.IntentRollback && len(p.plan.Changes) == 0 {
-		p.Event(project.Warns, `this rollback changes nothing, since revision %d differs at most in what rollbacks keep: `+
-			`to go further back, run "skein rollback %s" after it, or choose a revision with --to`, p.returnsTo.Revision, p.stack)
-	}
-	return nil
-}
-
-func (r revision) withoutJobs() revision {
+func (r Revision) withoutJobs() Revision {
 	r.Services = maps.Clone(r.Services)
-	maps.DeleteFunc(r.Services, func(_ string, svc service) bool { return runsWhenWritten(svc.Spec) })
+	maps.DeleteFunc(r.Services, func(_ string, svc Service) bool { return RunsWhenWritten(svc.Spec) })
 	return r
 }
 
 // alike reports whether two revisions have the same services, and agree on the secrets and configs that both have.
-func alike(a, b revision) bool {
-	if !slices.Equal(keys(a.Services), keys(b.Services)) {
+func alike(a, b Revision) bool {
+	if !slices.Equal(SortedKeys(a.Services), SortedKeys(b.Services)) {
 		return false
 	}
 	for name, inA := range a.Services {
 		inB := b.Services[name]
-		sameVersion := versionInStack(a.byNames(name)) == versionInStack(b.byNames(name))
-		sameSettings := sameSpec(revise.SettingsOf(inB.Spec).ApplyTo(inA.Spec), inA.Spec)
-		if !sameVersion || !sameSettings || inMaintenance(inA.asked()) != inMaintenance(inB.asked()) {
+		sameVersion := VersionInStack(a.ByNames(name)) == VersionInStack(b.ByNames(name))
+		sameSettings := SameSpec(revise.SettingsOf(inB.Spec).ApplyTo(inA.Spec), inA.Spec)
+		if !sameVersion || !sameSettings || InMaintenance(inA.Asked()) != InMaintenance(inB.Asked()) {
 			return false
 		}
 	}
@@ -205,8 +190,8 @@ func alike(a, b revision) bool {
 }
 
 // withGatesOf returns an earlier revision with the passwords and allowlists that a rollback from current would keep.
-func (r revision) withGatesOf(current revision) revision {
-	decision := protection.RollBackGates(protection.Change{Before: current.allSpecs(), After: r.allSpecs()})
+func (r Revision) withGatesOf(current Revision) Revision {
+	decision := protection.RollBackGates(protection.Change{Before: current.AllSpecs(), After: r.AllSpecs()})
 	r.Services = maps.Clone(r.Services)
 	for name, svc := range r.Services {
 		svc.Spec = decision.ApplyTo(svc.Spec)

@@ -1,4 +1,4 @@
-package deploy
+package ledger
 
 import (
 	"testing"
@@ -9,8 +9,8 @@ import (
 )
 
 func TestCommitInForce(t *testing.T) {
-	deployOf := func(commit string, state project.State) *record {
-		return &record{Deploy: project.Deploy{Commit: project.Commit{ID: commit}, Verdict: project.Verdict{State: state}}}
+	deployOf := func(commit string, state project.State) *Record {
+		return &Record{Deploy: project.Deploy{Commit: project.Commit{ID: commit}, Verdict: project.Verdict{State: state}}}
 	}
 	good := deployOf("old", project.Succeeded)
 	failed := deployOf("failed", project.Failed)
@@ -20,17 +20,17 @@ func TestCommitInForce(t *testing.T) {
 
 	tests := []struct {
 		name    string
-		deploys []*record
+		deploys []*Record
 		want    string
 	}{
 		{name: "no deploy"},
-		{name: "the newest", deploys: []*record{deployOf("new", project.Succeeded), good}, want: "new"},
-		{name: "in progress", deploys: []*record{deployOf("new", project.Running), good}, want: "old"},
-		{name: "rolled back", deploys: []*record{rolledBack, good}, want: "old"},
-		{name: "failed and left", deploys: []*record{failed, good}, want: "failed"},
-		{name: "rolled back with a failed one", deploys: []*record{rolledBack, failed, good}, want: "old"},
-		{name: "rolled back to one that stands", deploys: []*record{rolledBack, stands, good}, want: "stands"},
-		{name: "a deploy without a commit", deploys: []*record{deployOf("", project.Succeeded), good}},
+		{name: "the newest", deploys: []*Record{deployOf("new", project.Succeeded), good}, want: "new"},
+		{name: "in progress", deploys: []*Record{deployOf("new", project.Running), good}, want: "old"},
+		{name: "rolled back", deploys: []*Record{rolledBack, good}, want: "old"},
+		{name: "failed and left", deploys: []*Record{failed, good}, want: "failed"},
+		{name: "rolled back with a failed one", deploys: []*Record{rolledBack, failed, good}, want: "old"},
+		{name: "rolled back to one that stands", deploys: []*Record{rolledBack, stands, good}, want: "stands"},
+		{name: "a deploy without a commit", deploys: []*Record{deployOf("", project.Succeeded), good}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -42,8 +42,8 @@ func TestCommitInForce(t *testing.T) {
 }
 
 func TestCommitsOfUpdatesByHand(t *testing.T) {
-	running := func(image string) service {
-		return service{Spec: &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: image}}}}
+	running := func(image string) Service {
+		return Service{Spec: &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: image}}}}
 	}
 	ofSetting := handUpdate{before: running("web:1"), after: running("web:1"), state: project.Succeeded}
 	ofImage := handUpdate{before: running("web:1"), after: running("web:2"), state: project.Succeeded}
@@ -62,8 +62,8 @@ func TestCommitsOfUpdatesByHand(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			newest := entry{record: &record{}}
-			addCommits([]entry{newest}, test.updates, project.Commit{ID: "3f7a0447"})
+			newest := Entry{Record: &Record{}}
+			addCommits([]Entry{newest}, test.updates, project.Commit{ID: "3f7a0447"})
 			if got := newest.Commit.Short(); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}

@@ -1,6 +1,6 @@
 // This file says which Git commit each revision of a stack runs.
 
-package deploy
+package ledger
 
 import (
 	"slices"
@@ -10,27 +10,14 @@ import (
 	"skein/manager/store"
 )
 
-// commit returns that of the deploy which is about to begin.
-func (p *planner) commit(tx store.ReadTx) project.Commit {
-	switch {
-	case p.intent == project.IntentVariables:
-		return liveCommit(tx, p.stack)
-	case p.intent == project.IntentRollback:
-		return p.returnsTo.Commit
-	case p.Source != nil:
-		return p.Source.Commit.Bounded()
-	}
-	return project.Commit{}
-}
-
-// liveCommit returns the commit that a stack runs.
-func liveCommit(tx store.ReadTx, stack string) project.Commit {
-	deployed := commitInForce(history(tx, stack))
+// LiveCommit returns the commit that a stack runs.
+func LiveCommit(tx store.ReadTx, stack string) project.Commit {
+	deployed := commitInForce(History(tx, stack))
 	if deployed.ID == "" {
 		return deployed
 	}
 
-	for _, update := range unstoredUpdates(tx, stack) {
+	for _, update := range UnstoredUpdates(tx, stack) {
 		if update.State != project.RolledBack {
 			return update.Commit
 		}
@@ -39,7 +26,7 @@ func liveCommit(tx store.ReadTx, stack string) project.Commit {
 }
 
 // commitInForce takes a stack's deploys, the newest first. One that is in progress does not count yet.
-func commitInForce(deploys []*record) project.Commit {
+func commitInForce(deploys []*Record) project.Commit {
 	rolledBackLater := false
 	for _, rec := range deploys {
 		switch {
@@ -56,7 +43,7 @@ func commitInForce(deploys []*record) project.Commit {
 }
 
 // addCommits gives each update by hand the commit that it leaves. Both lists have the newest first, and entries may lack the oldest.
-func addCommits(entries []entry, updates []handUpdate, commit project.Commit) {
+func addCommits(entries []Entry, updates []handUpdate, commit project.Commit) {
 	for i, update := range slices.Backward(updates) {
 		after := update.commitAfter(commit)
 		if i < len(entries) {

@@ -1,4 +1,4 @@
-package deploy
+package ledger
 
 import (
 	"bytes"
@@ -17,38 +17,38 @@ import (
 
 // Kinds of changes beside store.KindSecret and store.KindConfig.
 const (
-	kindService = "service"
-	kindNetwork = "network"
+	KindService = "service"
+	KindNetwork = "network"
 )
 
-// fieldRegistryAuth is the path of the one field of a service that is not in its spec.
-const fieldRegistryAuth = "RegistryAuth"
+// FieldRegistryAuth is the path of the one field of a service that is not in its spec.
+const FieldRegistryAuth = "RegistryAuth"
 
-// compare lists what differs between two revisions.
-func compare(from, to revision) []project.Change {
+// Compare lists what differs between two revisions.
+func Compare(from, to Revision) []project.Change {
 	changes := []project.Change{}
 	add := func(kind string, from, to map[string]any) {
-		for _, name := range keys(from, to) {
+		for _, name := range SortedKeys(from, to) {
 			c := project.Change{Kind: kind, Name: name, Action: project.Update}
 			if from[name] == nil {
 				c.Action = project.Create
 			} else if to[name] == nil {
 				c.Action = project.Remove
-			} else if c.Fields = fieldsOfObject(from[name], to[name]); c.Fields == nil {
+			} else if c.Fields = FieldsOfObject(from[name], to[name]); c.Fields == nil {
 				continue
 			}
 			changes = append(changes, c)
 		}
 	}
-	a, b := from.objects(), to.objects()
-	for _, kind := range keys(a, b) {
+	a, b := from.Objects(), to.Objects()
+	for _, kind := range SortedKeys(a, b) {
 		add(kind, a[kind], b[kind])
 	}
 	return changes
 }
 
-// objects returns what is compared of a revision, by kind and name.
-func (r revision) objects() map[string]map[string]any {
+// Objects returns what is compared of a revision, by kind and name.
+func (r Revision) Objects() map[string]map[string]any {
 	all := map[string]map[string]any{}
 	put := func(kind, name string, v any) {
 		if all[kind] == nil {
@@ -57,10 +57,10 @@ func (r revision) objects() map[string]map[string]any {
 		all[kind][name] = v
 	}
 	for name := range r.Services {
-		put(kindService, name, r.byNames(name))
+		put(KindService, name, r.ByNames(name))
 	}
 	for _, n := range r.Networks {
-		put(kindNetwork, n.Name, n)
+		put(KindNetwork, n.Name, n)
 	}
 	for _, d := range r.Data {
 		put(d.Kind, d.Name, d)
@@ -68,16 +68,16 @@ func (r revision) objects() map[string]map[string]any {
 	return all
 }
 
-func fieldsOfObject(from, to any) []project.Field {
+func FieldsOfObject(from, to any) []project.Field {
 	if spec, isService := from.(*swarm.ServiceSpec); isService {
-		return asFields(specChanges(spec, to.(*swarm.ServiceSpec), nil))
+		return AsFields(SpecChanges(spec, to.(*swarm.ServiceSpec), nil))
 	}
-	return fields(from, to)
+	return ChangedFields(from, to)
 }
 
-// fields compares two values as JSON. For the specs of services there is specChanges.
-func fields(from, to any) (list []project.Field) {
-	before, after := encode(from), encode(to)
+// ChangedFields compares two values as JSON. For the specs of services there is SpecChanges.
+func ChangedFields(from, to any) (list []project.Field) {
+	before, after := Encode(from), Encode(to)
 	if bytes.Equal(before, after) {
 		return nil
 	}
@@ -87,9 +87,9 @@ func fields(from, to any) (list []project.Field) {
 	return list
 }
 
-// specChanges returns what a plan shows of two specs, which may be nil. Without changes, a deploy does not write the service.
-func specChanges(before, after *swarm.ServiceSpec, hidden *redact.Values) specfields.Changes {
-	if bytes.Equal(encode(before), encode(after)) {
+// SpecChanges returns what a plan shows of two specs, which may be nil. Without changes, a deploy does not write the service.
+func SpecChanges(before, after *swarm.ServiceSpec, hidden *redact.Values) specfields.Changes {
+	if bytes.Equal(Encode(before), Encode(after)) {
 		return nil
 	}
 	changes := specfields.DiffToShow(specfields.AsWritten(before, jsondiff.Readable), specfields.AsWritten(after, jsondiff.Readable), hidden)
@@ -102,7 +102,7 @@ func specChanges(before, after *swarm.ServiceSpec, hidden *redact.Values) specfi
 	return changes
 }
 
-func sameSpec(a, b *swarm.ServiceSpec) bool { return len(specChanges(a, b, nil)) == 0 }
+func SameSpec(a, b *swarm.ServiceSpec) bool { return len(SpecChanges(a, b, nil)) == 0 }
 
 func environmentOf(spec *swarm.ServiceSpec) map[string]string {
 	byName := map[string]string{}
@@ -113,16 +113,16 @@ func environmentOf(spec *swarm.ServiceSpec) map[string]string {
 	return byName
 }
 
-func asFields(changes specfields.Changes) (list []project.Field) {
+func AsFields(changes specfields.Changes) (list []project.Field) {
 	for _, c := range changes {
-		list = append(list, project.Field{Path: c.Path, Old: c.Old, New: c.New, Title: titleOf(c)})
+		list = append(list, project.Field{Path: c.Path, Old: c.Old, New: c.New, Title: TitleOf(c)})
 	}
 	return list
 }
 
-// titleOf names a label that holds a setting as the table of settings does. A window that was removed keeps its former number.
-func titleOf(c specfields.Change) string {
-	label, isLabel := strings.CutPrefix(shownPath(c), "Labels.")
+// TitleOf names a label that holds a setting as the table of settings does. A window that was removed keeps its former number.
+func TitleOf(c specfields.Change) string {
+	label, isLabel := strings.CutPrefix(ShownPath(c), "Labels.")
 	match, known := setting.Find(setting.Service, label)
 	if !isLabel || !known || c.Action == specfields.Reordered {
 		return ""
@@ -133,8 +133,8 @@ func titleOf(c specfields.Change) string {
 	return match.Subject()
 }
 
-// shownPath is the path at which people find an entry: in the older file if it was removed.
-func shownPath(c specfields.Change) string {
+// ShownPath is the path at which people find an entry: in the older file if it was removed.
+func ShownPath(c specfields.Change) string {
 	if c.Action == specfields.Removed {
 		return c.OldPath
 	}

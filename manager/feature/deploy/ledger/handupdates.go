@@ -1,4 +1,4 @@
-package deploy
+package ledger
 
 import (
 	"cmp"
@@ -27,16 +27,16 @@ import (
 // maxSearched bounds the revisions of one service that are searched for updates.
 const maxSearched = 200
 
-// entry is a revision of a stack with its record.
-type entry struct {
-	*record
-	content revision
+// Entry is a revision of a stack with its record.
+type Entry struct {
+	*Record
+	Content Revision
 }
 
 // handUpdate is a change of a service's version that no deploy has made.
 type handUpdate struct {
 	written       *api.Revision
-	before, after service
+	before, after Service
 	state         project.State
 }
 
@@ -44,8 +44,8 @@ func (u handUpdate) isRollback() bool {
 	return revisionnote.CauseOf(u.written).Kind == revisionnote.Rollback
 }
 
-// serviceRevisions returns the value of record.Seen.
-func serviceRevisions(tx store.ReadTx, current revision) map[string]uint64 {
+// ServiceRevisions returns the value of record.Seen.
+func ServiceRevisions(tx store.ReadTx, current Revision) map[string]uint64 {
 	seen := map[string]uint64{}
 	for _, svc := range current.Services {
 		seen[svc.ID] = tx.Service(svc.ID).Revision
@@ -53,19 +53,19 @@ func serviceRevisions(tx store.ReadTx, current revision) map[string]uint64 {
 	return seen
 }
 
-// unstoredUpdates returns the revisions of a stack that follow its last deploy, the newest first.
-func unstoredUpdates(tx store.ReadTx, name string) (entries []entry) {
-	last := loadLatest(tx, name)
+// UnstoredUpdates returns the revisions of a stack that follow its last deploy, the newest first.
+func UnstoredUpdates(tx store.ReadTx, name string) (entries []Entry) {
+	last := LoadLatest(tx, name)
 	if last == nil {
 		return nil
 	}
 	if !last.Sending.IsZero() && !last.State.Done() {
 		return nil // The writes of docker stack deploy cannot be told from others yet.
 	}
-	deployed := entry{last, revisions.Get(tx, last.ID).Value}
-	content := capture(tx, name)
+	deployed := Entry{last, Revisions.Get(tx, last.ID).Value}
+	content := Capture(tx, name)
 	var updates []handUpdate
-	for _, service := range keys(content.Services) {
+	for _, service := range SortedKeys(content.Services) {
 		updates = append(updates, updatesSince(tx, tx.ServiceByName(service), deployed)...)
 	}
 	slices.SortStableFunc(updates, func(a, b handUpdate) int { return cmp.Compare(b.written.Created, a.written.Created) })
@@ -73,47 +73,47 @@ func unstoredUpdates(tx store.ReadTx, name string) (entries []entry) {
 	room := store.MaxDocumentBytes // for all of them, since one transaction stores them
 	for i, update := range updates {
 		number := last.Revision + uint64(len(updates)-i)
-		e := entry{update.record(tx, name, number), content.withUpdate(tx, update.after, deployed.content)}
-		room -= len(encode(e.content))
-		if room < 0 || len(entries) == keptRevisions {
+		e := Entry{update.record(tx, name, number), content.withUpdate(tx, update.after, deployed.Content)}
+		room -= len(Encode(e.Content))
+		if room < 0 || len(entries) == KeptRevisions {
 			break
 		}
 		entries = append(entries, e)
 		if update.state != project.RolledBack {
-			content.add(tx, update.before)
+			content.Add(tx, update.before)
 		}
 	}
 	if len(entries) > 0 {
-		addCommits(entries, updates, commitInForce(history(tx, name)))
+		addCommits(entries, updates, commitInForce(History(tx, name)))
 	}
 	return entries
 }
 
 // withUpdate returns a copy of a captured stack in which one service is replaced, completed with what only the last deploy's file knew.
-func (r revision) withUpdate(tx store.ReadTx, updated service, deployed revision) revision {
+func (r Revision) withUpdate(tx store.ReadTx, updated Service, deployed Revision) Revision {
 	r.Services = maps.Clone(r.Services)
 	r.Networks = maps.Clone(r.Networks)
-	r.add(tx, updated)
-	r.completeFrom(deployed)
+	r.Add(tx, updated)
+	r.CompleteFrom(deployed)
 	return r
 }
 
-// completeFrom gives the services of a captured stack what only the last deploy's file knew.
-func (r revision) completeFrom(deployed revision) {
+// CompleteFrom gives the services of a captured stack what only the last deploy's file knew.
+func (r Revision) CompleteFrom(deployed Revision) {
 	for name, svc := range r.Services {
 		ofFile := deployed.Services[name]
 		svc.NamesReplicas = ofFile.NamesReplicas
 		svc.DependsOn = ofFile.DependsOn
-		if inMaintenance(svc.Spec.Labels) && !inMaintenance(ofFile.asked()) {
-			svc.AskedLabels = withoutMaintenance(svc.Spec.Labels)
+		if InMaintenance(svc.Spec.Labels) && !InMaintenance(ofFile.Asked()) {
+			svc.AskedLabels = WithoutMaintenance(svc.Spec.Labels)
 		}
 		r.Services[name] = svc
 	}
 }
 
-func (u handUpdate) record(tx store.ReadTx, stack string, number uint64) *record {
+func (u handUpdate) record(tx store.ReadTx, stack string, number uint64) *Record {
 	name := u.after.Spec.Name
-	rec := &record{Deploy: project.Deploy{
+	rec := &Record{Deploy: project.Deploy{
 		ID:       project.ID(stack, number),
 		Stack:    stack,
 		Revision: number,
@@ -131,17 +131,17 @@ func (u handUpdate) record(tx store.ReadTx, stack string, number uint64) *record
 	if node := tx.Node(strings.TrimPrefix(rec.Author, "node ")); node != nil {
 		rec.Author = api.Author{Node: node.Hostname}.String()
 	}
-	rec.Before = &stackSettings{Services: map[string]revise.Settings{name: revise.SettingsOf(u.before.Spec)}}
+	rec.Before = &StackSettings{Services: map[string]revise.Settings{name: revise.SettingsOf(u.before.Spec)}}
 	if u.isRollback() {
 		rec.Message = "rollback of service " + name
-		rec.Abandons = map[string]string{name: versionInStack(u.before.Spec)}
+		rec.Abandons = map[string]string{name: VersionInStack(u.before.Spec)}
 	}
 	return rec
 }
 
 // updatesSince returns the updates by hand of one service since a deploy began, the newest first.
-func updatesSince(tx store.ReadTx, svc *store.Service, deployed entry) (updates []handUpdate) {
-	if runsWhenWritten(svc.Spec) {
+func updatesSince(tx store.ReadTx, svc *store.Service, deployed Entry) (updates []handUpdate) {
+	if RunsWhenWritten(svc.Spec) {
 		return nil
 	}
 	var written []*api.Revision // ends with the one that the deploy found
@@ -152,12 +152,12 @@ func updatesSince(tx store.ReadTx, svc *store.Service, deployed entry) (updates 
 	rolledBackLater := false
 	for i, r := range written[:len(written)-1] {
 		update := handUpdate{written: r, before: serviceAt(svc, written[i+1]), after: serviceAt(svc, r)}
-		version := versionInStack(update.after.Spec)
+		version := VersionInStack(update.after.Spec)
 		duringDeploy := !deployed.State.Done() || r.Created <= deployed.Ended.UnixNano()
 		switch {
 		case placeholder.Is(update.before.Spec):
-		case version == versionInStack(update.before.Spec):
-		case duringDeploy && version == versionInStack(deployed.content.Services[svc.Name].Spec):
+		case version == VersionInStack(update.before.Spec):
+		case duringDeploy && version == VersionInStack(deployed.Content.Services[svc.Name].Spec):
 		case r.Author == lineage.AuthorSkein:
 			rolledBackLater = true
 		case update.isRollback():
@@ -176,15 +176,15 @@ func updatesSince(tx store.ReadTx, svc *store.Service, deployed entry) (updates 
 }
 
 // precedes reports whether a deploy began before a revision of a service was written.
-func (r *record) precedes(svc *store.Service, written *api.Revision) bool {
+func (r *Record) precedes(svc *store.Service, written *api.Revision) bool {
 	if seen, ok := r.Seen[svc.Id]; ok {
 		return written.Number > seen
 	}
 	return written.Created >= r.Started.UnixNano()
 }
 
-func serviceAt(svc *store.Service, r *api.Revision) service {
-	found := service{ID: svc.Id, Auth: r.RegistryAuth}
+func serviceAt(svc *store.Service, r *api.Revision) Service {
+	found := Service{ID: svc.Id, Auth: r.RegistryAuth}
 	_ = json.Unmarshal(r.SpecJson, &found.Spec) // The store has decoded it before.
 	return found
 }
@@ -223,10 +223,10 @@ func stateOfNewest(tx store.ReadTx, svc *store.Service) project.State {
 	return project.Succeeded
 }
 
-// storeUpdates writes the unstored updates of a stack, and returns their numbers in ascending order. One that is still under way
+// StoreUpdates writes the unstored updates of a stack, and returns their numbers in ascending order. One that is still under way
 // fails for the given cause.
-func storeUpdates(tx store.WriteTx, name, cause string, now time.Time) (numbers []uint64) {
-	for _, e := range slices.Backward(unstoredUpdates(tx, name)) {
+func StoreUpdates(tx store.WriteTx, name, cause string, now time.Time) (numbers []uint64) {
+	for _, e := range slices.Backward(UnstoredUpdates(tx, name)) {
 		switch {
 		case e.State.Done():
 		case e.isRollbackInPlace(tx, now):
@@ -239,42 +239,42 @@ func storeUpdates(tx store.WriteTx, name, cause string, now time.Time) (numbers 
 			e.Ended = now
 		}
 		e.Version = 0 // There is no document yet.
-		e.save(tx)
-		tx.Add(revisions.Put(e.ID, e.content))
+		e.Save(tx)
+		tx.Add(Revisions.Put(e.ID, e.Content))
 		numbers = append(numbers, e.Revision)
 	}
 	return numbers
 }
 
-// unstoredUpdate returns the one with an id; its record is nil if there is none.
-func unstoredUpdate(tx store.ReadTx, id string) entry {
+// UnstoredUpdate returns the one with an id; its record is nil if there is none.
+func UnstoredUpdate(tx store.ReadTx, id string) Entry {
 	stack, _ := project.ParseID(id)
-	for _, e := range unstoredUpdates(tx, stack) {
+	for _, e := range UnstoredUpdates(tx, stack) {
 		if e.ID == id {
 			return e
 		}
 	}
-	return entry{}
+	return Entry{}
 }
 
-// versionInStack is lineage.VersionOf without maintenance, which a rollback of the stack neither begins nor ends.
-func versionInStack(spec *swarm.ServiceSpec) string {
+// VersionInStack is lineage.VersionOf without maintenance, which a rollback of the stack neither begins nor ends.
+func VersionInStack(spec *swarm.ServiceSpec) string {
 	if spec == nil {
 		return ""
 	}
-	return lineage.VersionOf(specWithoutMaintenance(*spec))
+	return lineage.VersionOf(SpecWithoutMaintenance(*spec))
 }
 
-func specWithoutMaintenance(spec swarm.ServiceSpec) *swarm.ServiceSpec {
-	spec.Labels = withoutMaintenance(route.Number(spec.Labels))
+func SpecWithoutMaintenance(spec swarm.ServiceSpec) *swarm.ServiceSpec {
+	spec.Labels = WithoutMaintenance(route.Number(spec.Labels))
 	return &spec
 }
 
-func inMaintenance(labels map[string]string) bool {
+func InMaintenance(labels map[string]string) bool {
 	return slices.ContainsFunc(route.Of(labels), func(r route.Route) bool { return r.Maintenance })
 }
 
-func withoutMaintenance(labels map[string]string) map[string]string {
+func WithoutMaintenance(labels map[string]string) map[string]string {
 	rest := maps.Clone(labels)
 	maps.DeleteFunc(rest, func(key, _ string) bool {
 		_, option := route.SplitLabel(key)
@@ -284,9 +284,9 @@ func withoutMaintenance(labels map[string]string) map[string]string {
 }
 
 // isRollbackInPlace reports whether an update by hand is a rollback whose tasks all run.
-func (e entry) isRollbackInPlace(tx store.ReadTx, now time.Time) bool {
+func (e Entry) isRollbackInPlace(tx store.ReadTx, now time.Time) bool {
 	for name := range e.Abandons {
-		svc := realService(tx, name)
+		svc := RealService(tx, name)
 		if svc == nil {
 			return false
 		}

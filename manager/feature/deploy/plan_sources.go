@@ -3,58 +3,27 @@ package deploy
 import (
 	"maps"
 
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/api/project"
-	"skein/manager/api/variables"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
 
-// This file reads and stores the Compose files and the variables of a stack.
-
-const sources = appvars.Sources
-
-// sourceInForce returns the files of a stack, with the values that its variables have now.
-func sourceInForce(tx store.ReadTx, stack string) project.Source {
-	return appvars.WithChanges(appvars.SourceAt(tx, stack, appvars.AfterAllRevisions), appvars.Stacks.Get(tx, stack).Value.Own)
-}
-
-// appOf returns copies of the services of a revision, and of the current contents of its secrets and configs.
-func appOf(tx store.ReadTx, r revision, source project.Source) variables.App {
-	app := emptyApp(source)
-	for name, svc := range r.Services {
-		if svc.Spec.TaskTemplate.ContainerSpec != nil {
-			app.Services[name] = clone(svc.Spec)
-		}
+// commit returns that of the deploy which is about to begin.
+func (p *planner) commit(tx store.ReadTx) project.Commit {
+	switch {
+	case p.intent == project.IntentVariables:
+		return ledger.LiveCommit(tx, p.stack)
+	case p.intent == project.IntentRollback:
+		return p.returnsTo.Commit
+	case p.Source != nil:
+		return p.Source.Commit.Bounded()
 	}
-	for id := range r.Data {
-		d := tx.Dependency(id)
-		if d == nil {
-			continue
-		}
-		spec := specOf(d)
-		spec.Data = d.Data
-		if d.Kind == store.KindSecret {
-			app.Secrets[d.Name] = &spec
-		} else {
-			app.Configs[d.Name] = &spec
-		}
-	}
-	return app
-}
-
-func emptyApp(source project.Source) variables.App {
-	return variables.App{
-		Source:   source,
-		Services: map[string]*swarm.ServiceSpec{},
-		Secrets:  map[string]*swarm.SecretSpec{},
-		Configs:  map[string]*swarm.SecretSpec{},
-	}
+	return project.Commit{}
 }
 
 // storeSource adds to the start of a deploy what it changes in the stack's record.
-func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
+func (p *planner) storeSource(tx store.WriteTx, rec *ledger.Record) error {
 	if appvars.InForce(tx, p.stack).Version != p.variablesVersion {
 		return errVariablesChanged(p.stack)
 	}
@@ -77,7 +46,7 @@ func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
 			if source.Inputs.Project == "" {
 				source.Inputs = appvars.SourceAt(tx, p.stack, appvars.AfterAllRevisions).Inputs
 			}
-			tx.Add(sources.Put(rec.ID, source))
+			tx.Add(ledger.Sources.Put(rec.ID, source))
 		}
 	case p.Source != nil:
 		source := *p.Source
@@ -85,7 +54,7 @@ func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
 		source.Outdated = false
 		source.Reported = nil
 		source.Builds = keepBuilds(tx, p.stack, source, p.target)
-		tx.Add(sources.Put(rec.ID, source))
+		tx.Add(ledger.Sources.Put(rec.ID, source))
 	}
 	return nil
 }

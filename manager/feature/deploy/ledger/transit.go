@@ -1,4 +1,4 @@
-package deploy
+package ledger
 
 import (
 	"maps"
@@ -15,7 +15,7 @@ import (
 // writes one service after the other, so for a while no service may have those settings, although nobody has ended them.
 func StandbysInTransit(tx store.ReadTx) (stackByService map[string]string) {
 	stackByService = map[string]string{}
-	for _, stack := range stacks.Names(tx, "") {
+	for _, stack := range Stacks.Names(tx, "") {
 		// A deploy whose record does not decode hands nothing over.
 		_ = store.Try(func() {
 			for service, labels := range policiesInTransit(tx, stack) {
@@ -29,14 +29,14 @@ func StandbysInTransit(tx store.ReadTx) (stackByService map[string]string) {
 }
 
 func policiesInTransit(tx store.ReadTx, stack string) map[string]map[string]string {
-	if last := loadLatest(tx, stack); last != nil && Busy(tx, stack) {
+	if last := LoadLatest(tx, stack); last != nil && Busy(tx, stack) {
 		return last.Policies
 	}
-	return strandedPolicies(tx, stack)
+	return StrandedPolicies(tx, stack)
 }
 
 // policyLabels returns the labels that hold or end policies, by the name of the service.
-func policyLabels(r revision) map[string]map[string]string {
+func policyLabels(r Revision) map[string]map[string]string {
 	byService := map[string]map[string]string{}
 	for name, svc := range r.Services {
 		if labels := protection.Labels(svc.Spec); len(labels) > 0 {
@@ -46,25 +46,25 @@ func policyLabels(r revision) map[string]map[string]string {
 	return byService
 }
 
-// foundPolicies returns the value of record.Policies for the next deploy.
-func foundPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
-	found := policyLabels(capture(tx, stack))
-	maps.Copy(found, strandedPolicies(tx, stack))
+// FoundPolicies returns the value of record.Policies for the next deploy.
+func FoundPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
+	found := policyLabels(Capture(tx, stack))
+	maps.Copy(found, StrandedPolicies(tx, stack))
 	return found
 }
 
-// strandedPolicies returns the labels of services that the last deploy has removed before it was cut short. It may not have got to
+// StrandedPolicies returns the labels of services that the last deploy has removed before it was cut short. It may not have got to
 // create the services that take their volumes over.
-func strandedPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
-	last := loadLatest(tx, stack)
+func StrandedPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
+	last := LoadLatest(tx, stack)
 	if last == nil {
 		return nil
 	}
 	stranded := map[string]map[string]string{}
 	for name, labels := range last.Policies {
-		st := last.step(name)
+		st := last.Step(name)
 		removed := st != nil && st.Action == project.Remove && tx.ServiceByName(name) == nil
-		handedOver := slices.ContainsFunc(servicesOf(tx, stack), func(svc *store.Service) bool {
+		handedOver := slices.ContainsFunc(ServicesOf(tx, stack), func(svc *store.Service) bool {
 			return len(protection.Orphaned(name, labels, svc.Spec).Labels) == 0
 		})
 		if removed && !handedOver {
@@ -74,28 +74,28 @@ func strandedPolicies(tx store.ReadTx, stack string) map[string]map[string]strin
 	return stranded
 }
 
-// formerRoutes returns the routes that the running deploy has found, or the last one if that has failed, or the stack's removal.
-func formerRoutes(tx store.ReadTx, stack string) protection.Routes {
+// FormerRoutes returns the routes that the running deploy has found, or the last one if that has failed, or the stack's removal.
+func FormerRoutes(tx store.ReadTx, stack string) protection.Routes {
 	return revise.RoutesInTransit.Get(tx, stack).Value.Found
 }
 
-func (r *record) beginTransit(tx store.WriteTx, current revision) {
-	noteRoutes(tx, r.Stack, current, r.Source == project.FromDocker)
+func (r *Record) BeginTransit(tx store.WriteTx, current Revision) {
+	NoteRoutes(tx, r.Stack, current, r.Source == project.FromDocker)
 }
 
-// noteRoutes stores the routes of a stack for formerRoutes.
-func noteRoutes(tx store.WriteTx, stack string, current revision, sending bool) {
-	former := formerRoutes(tx, stack)
-	found := protection.RoutesOf(current.allSpecs()...).With(former)
+// NoteRoutes stores the routes of a stack for FormerRoutes.
+func NoteRoutes(tx store.WriteTx, stack string, current Revision, sending bool) {
+	former := FormerRoutes(tx, stack)
+	found := protection.RoutesOf(current.AllSpecs()...).With(former)
 	if found.Gated() || former != nil {
 		tx.Add(revise.RoutesInTransit.Put(stack, revise.Transit{Found: found, Sending: sending}))
 	}
 }
 
-// settleTransit is called when nothing more is sent, and at the verdict. A failed deploy leaves its note to the next one.
-func (r *record) settleTransit(tx store.WriteTx) {
-	found := formerRoutes(tx, r.Stack)
-	hadServices := slices.ContainsFunc(r.Steps, func(st *step) bool { return st.Action != project.Create && st.Action != project.Run })
+// SettleTransit is called when nothing more is sent, and at the verdict. A failed deploy leaves its note to the next one.
+func (r *Record) SettleTransit(tx store.WriteTx) {
+	found := FormerRoutes(tx, r.Stack)
+	hadServices := slices.ContainsFunc(r.Steps, func(st *Step) bool { return st.Action != project.Create && st.Action != project.Run })
 	switch {
 	case found == nil:
 	// The rollback of the first deploy after a removal leaves no service that could hold the routes.

@@ -1,9 +1,9 @@
-package deploy
+package ledger
 
 import (
-	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -17,13 +17,13 @@ import (
 
 const (
 	// By the name of the stack.
-	stacks    store.Collection[stack]    = "stacks"
-	fallbacks store.Collection[revision] = "stack-fallbacks" // what the newest deploy returns to if it fails
+	Stacks    store.Collection[stack]    = "stacks"
+	Fallbacks store.Collection[Revision] = "stack-fallbacks" // what the newest deploy returns to if it fails
 
 	// By the id of the deploy.
-	records   store.Collection[record]   = appvars.DeployRecords
-	revisions store.Collection[revision] = "deploy-revisions"
-	active    store.Collection[struct{}] = "deploys-active"
+	Records   store.Collection[Record]   = appvars.DeployRecords
+	Revisions store.Collection[Revision] = "deploy-revisions"
+	Active    store.Collection[struct{}] = "deploys-active"
 )
 
 type stack struct {
@@ -34,18 +34,18 @@ type stack struct {
 	PurgedAt uint64 `json:",omitempty"`
 }
 
-func (s stack) latest() uint64 {
+func (s stack) Latest() uint64 {
 	if len(s.Revisions) == 0 {
 		return 0
 	}
 	return s.Revisions[len(s.Revisions)-1]
 }
 
-// record is a deploy with all that the next leader needs to go on with it.
-type record struct {
+// Record is a deploy with all that the next leader needs to go on with it.
+type Record struct {
 	project.Deploy
 	Options  project.Options
-	Steps    []*step   // each after those that it waits for
+	Steps    []*Step   // each after those that it waits for
 	Progress time.Time // when a service last got further
 	// Sending is until when more requests of docker stack deploy are expected.
 	Sending time.Time `json:",omitzero"`
@@ -56,13 +56,13 @@ type record struct {
 	// Site is nil if no answers are judged.
 	Site *answers.Record `json:",omitempty"`
 	// NewRoutes is nil unless the deploy had such routes, and came as far as their test.
-	NewRoutes *newRoutesVerdict `json:",omitempty"`
+	NewRoutes *NewRoutesVerdict `json:",omitempty"`
 	// Retests names the services whose routes had never worked in the revision that a rollback by hand returns to.
 	Retests []string `json:",omitempty"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
 	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. A deploy in progress has both.
-	Before *stackSettings    `json:",omitempty"`
+	Before *StackSettings    `json:",omitempty"`
 	Seen   map[string]uint64 `json:",omitempty"`
 	// Abandons has, by the name of the service, the version that a rollback of that service has left.
 	Abandons map[string]string `json:",omitempty"`
@@ -72,11 +72,11 @@ type record struct {
 	DependedOn dependson.Graph `json:",omitempty"`
 }
 
-// written is a condition of steps beside those of projects: the other service has its new spec.
-const written = "written"
+// WhenWritten is a condition of steps beside those of projects: the other service has its new spec.
+const WhenWritten = "written"
 
-// step is what a deploy does with one service.
-type step struct {
+// Step is what a deploy does with one service.
+type Step struct {
 	project.Progress
 	Phase    int
 	After    map[string]string `json:",omitempty"` // conditions by the name of the service
@@ -90,7 +90,7 @@ type step struct {
 	Most    int       `json:",omitempty"` // the highest Ready so far
 	Patient bool      `json:",omitempty"` // see servicestatus.Status.Patient
 	// Footing is how the service stood before the deploy. It is set before the deploy writes or judges a service that it answers for.
-	Footing *footing `json:",omitempty"`
+	Footing *Footing `json:",omitempty"`
 	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
 	Inherited bool `json:",omitempty"`
 	// Placeholder says that this deploy has reserved the names of the service, if it has any.
@@ -103,30 +103,30 @@ type step struct {
 	Mentions []string `json:",omitempty"`
 }
 
-// isStackDeploy reports whether "stack deploy", Docker's or ours, has started the deploy. Scripts expect Docker's behaviour of it.
-func (r *record) isStackDeploy() bool { return r.Options.Supersede && !r.SupersedeAsked }
+// IsStackDeploy reports whether "stack deploy", Docker's or ours, has started the deploy. Scripts expect Docker's behaviour of it.
+func (r *Record) IsStackDeploy() bool { return r.Options.Supersede && !r.SupersedeAsked }
 
-func (r *record) step(name string) *step {
-	if i := slices.IndexFunc(r.Steps, func(s *step) bool { return s.Name == name }); i >= 0 {
+func (r *Record) Step(name string) *Step {
+	if i := slices.IndexFunc(r.Steps, func(s *Step) bool { return s.Name == name }); i >= 0 {
 		return r.Steps[i]
 	}
 	return nil
 }
 
-// include returns the step of a service, a new one if there is none.
-func (r *record) include(name string) *step {
-	if r.step(name) == nil {
-		r.Steps = append(r.Steps, &step{Progress: project.Progress{Name: name, State: project.Waiting}, Phase: phaseMain})
+// Include returns the step of a service, a new one if there is none.
+func (r *Record) Include(name string) *Step {
+	if r.Step(name) == nil {
+		r.Steps = append(r.Steps, &Step{Progress: project.Progress{Name: name, State: project.Waiting}, Phase: PhaseMain})
 	}
-	return r.step(name)
+	return r.Step(name)
 }
 
-func (r *record) log(format string, args ...any) {
+func (r *Record) Log(format string, args ...any) {
 	r.Events = append(r.Events, project.Event{Time: time.Now().UTC(), Message: fmt.Sprintf(format, args...)})
 }
 
-// shown is the record as clients see it.
-func (r *record) shown() project.Deploy {
+// Shown is the record as clients see it.
+func (r *Record) Shown() project.Deploy {
 	d := r.Deploy
 	for _, s := range r.Steps {
 		d.Services = append(d.Services, s.Progress)
@@ -134,37 +134,74 @@ func (r *record) shown() project.Deploy {
 	return d
 }
 
-// save writes the record, if it is still as it was read.
-func (r *record) save(tx store.WriteTx) {
-	tx.Add(records.Expect(r.ID, r.Version))
-	tx.Add(records.Put(r.ID, *r))
+// Save writes the record, if it is still as it was read.
+func (r *Record) Save(tx store.WriteTx) {
+	tx.Add(Records.Expect(r.ID, r.Version))
+	tx.Add(Records.Put(r.ID, *r))
 }
 
-// load returns a record; nil if there is none.
-func load(tx store.ReadTx, id string) *record {
-	doc := records.Get(tx, id)
+// Load returns a record; nil if there is none.
+func Load(tx store.ReadTx, id string) *Record {
+	doc := Records.Get(tx, id)
 	if doc.Value.Version = doc.Version; doc.Version == 0 {
 		return nil
 	}
 	return &doc.Value
 }
 
-func loadLatest(tx store.ReadTx, name string) *record {
-	return load(tx, project.ID(name, stacks.Get(tx, name).Value.latest()))
+func LoadLatest(tx store.ReadTx, name string) *Record {
+	return Load(tx, project.ID(name, Stacks.Get(tx, name).Value.Latest()))
 }
 
-func noDeploy(id string) error {
+func NoDeploy(id string) error {
 	return errkind.NotFound("deploy %.200q not found: \"skein stack history NAME\" lists those that are kept", id)
 }
 
-func expectService(svc *store.Service) *api.Change {
+func ExpectService(svc *store.Service) *api.Change {
 	return api.Expecting("service", svc.Id, svc.Meta.GetVersion())
 }
 
-// maxAttempts bounds the rounds of a deploy or a removal that decides anew after each refusal.
-const maxAttempts = 20
+// JudgesSite reports whether the verdict depends on answers. A rollback's does not, nor that of Docker's own command.
+func (r *Record) JudgesSite() bool {
+	judged := r.Source == project.FromProject || r.Source == project.FromEnv
+	return judged && IsResponsibleForAny(r.Steps)
+}
 
-// update commits what f adds, again if it has lost a race. Errors of f are final.
-func (s *server) update(ctx context.Context, f func(store.WriteTx) error) error {
-	return s.Store.UpdateRetrying(ctx, f)
+// NewRoutesVerdict is what the tests of a deploy's new routes have shown.
+type NewRoutesVerdict struct {
+	// Failing names the services none of whose routes has worked. Later deploys test them again.
+	Failing []string `json:",omitempty"`
+	// Down has what their test requests got.
+	Down []answers.Down `json:",omitempty"`
+}
+
+// Phases of a deploy. Each begins when those before it are done.
+const (
+	PhaseBefore = iota // the hooks, and what they depend on
+	PhaseMain
+	PhaseAfter
+	PhasePrune // last: a service that is made again loses its addresses
+)
+
+type Collector struct {
+	store.ReadTx
+	Changes []*api.Change
+}
+
+func (c *Collector) Add(changes ...*api.Change) { c.Changes = append(c.Changes, changes...) }
+
+// Protected reports whether the user of a deploy may not change the content of a secret or config.
+func Protected(o project.Options, id string) bool {
+	return slices.Contains(strings.Fields(o.Protected), id)
+}
+
+// Footing is how a service stood when a deploy began.
+type Footing struct {
+	Wanted int // slots
+	NoNode int // slots that had no node, or were about to lose it to a drain
+	Nodes  int // nodes that took tasks
+	// Failing says that its tasks kept failing, in the version that a rollback would return to: see FailsInFallback.
+	Failing bool `json:",omitempty"`
+	// Fitted is set once the new version has had all the room that it needs. What it loses after that is not due to its size.
+	Fitted bool `json:",omitempty"`
 }
