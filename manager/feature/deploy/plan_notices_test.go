@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/volumegroup"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -103,7 +104,7 @@ func TestAPlanNamesTheRouteThatItOpens(t *testing.T) {
 }
 
 func TestAProxyRunsWithItsApps(t *testing.T) {
-	socket, announced := binds(dockerSocket+":/s:ro"), with(`"TaskTemplate":{"ContainerSpec":{"Env":["VIRTUAL_HOST=a.test"]}}`)
+	socket, announced := binds(volumegroup.DockerSocket+":/s:ro"), with(`"TaskTemplate":{"ContainerSpec":{"Env":["VIRTUAL_HOST=a.test"]}}`)
 	joined := with(`"TaskTemplate":{"Networks":[{"Target":"shop_default"}]}`)
 	file := func(image string, more ...option) project.Project {
 		p := shop(app("proxy", "v1", mounts(), joined, socket), app("web", image, append(more, mounts(), joined)...))

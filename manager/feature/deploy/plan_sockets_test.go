@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/volumegroup"
 )
 
 func TestAdviceToWatchAllNodes(t *testing.T) {
@@ -24,7 +25,7 @@ func TestAdviceToWatchAllNodes(t *testing.T) {
 				compose := with(`"Labels":{%q:%q}`, project.LabelReader, project.ReaderCompose)
 				placed := with(`"TaskTemplate":{"Placement":{"Constraints":[%q]}}`, test.constraint)
 
-				notices := c.plan(shop(app("watcher", "v1", mounts(), binds(dockerSocket+":/s:ro"), compose, placed))).Notices
+				notices := c.plan(shop(app("watcher", "v1", mounts(), binds(volumegroup.DockerSocket+":/s:ro"), compose, placed))).Notices
 
 				advises := func(n project.PlanNotice) bool { return strings.Contains(n.Text, "mode: global") }
 				if slices.ContainsFunc(notices, advises) != test.wantsAdvice {

@@ -12,6 +12,7 @@ import (
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/data/csi"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/volumegroup"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
@@ -39,7 +40,7 @@ func (p *planner) groupVolumes() []project.Service {
 		}
 	}
 	p.view(func(tx store.ReadTx) {
-		if warnings := assignVolumeGroups(tx, specs, p.facts.OfProject); len(tx.Nodes()) > 1 {
+		if warnings := volumegroup.Assign(tx, specs, p.facts.OfProject); len(tx.Nodes()) > 1 {
 			p.warn(warnings...)
 		}
 	})

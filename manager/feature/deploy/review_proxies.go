@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/volumegroup"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -41,7 +42,7 @@ func (c *Change) hiddenAppRisks() (risks []project.Risk) {
 		// Labels may be left over from another proxy, if the app has a way of its own to get requests.
 		needsProxy := !route.IsRouted(app.Spec) && len(ledger.PublishedPorts(app.Spec)) == 0
 		old := c.Former.Services[app.Name].Spec
-		if needsProxy && (old == nil || !announcesItself(old)) {
+		if needsProxy && (old == nil || !volumegroup.AnnouncesItself(old)) {
 			risks = append(risks, project.Risk{Name: app.Name, Cause: "service " + app.Name + " would have a task that is " + awayFromProxy, Fix: fixForHiddenApp})
 		}
 	}
@@ -50,7 +51,7 @@ func (c *Change) hiddenAppRisks() (risks []project.Risk) {
 
 // Sockets names the apps that a proxy may miss, and the services that watch only one node.
 func Sockets(c *Change, to Reader) {
-	hasApps := slices.ContainsFunc(ledger.ServicesOf(c.Cluster, c.Stack), func(svc *store.Service) bool { return announcesItself(svc.Spec) })
+	hasApps := slices.ContainsFunc(ledger.ServicesOf(c.Cluster, c.Stack), func(svc *store.Service) bool { return volumegroup.AnnouncesItself(svc.Spec) })
 
 	for _, svc := range c.composeServicesOnSeveralNodes() {
 		isNew := c.Before.Services[svc.Name].Spec == nil
@@ -64,7 +65,7 @@ func Sockets(c *Change, to Reader) {
 			continue
 		}
 
-		watches := readsSocket(svc.Spec) || slices.ContainsFunc(ledger.BindsOf(svc.Spec), ledger.SourceIs(path.Dir(dockerSocket)))
+		watches := volumegroup.ReadsSocket(svc.Spec) || slices.ContainsFunc(ledger.BindsOf(svc.Spec), ledger.SourceIs(path.Dir(volumegroup.DockerSocket)))
 		seesAllNodes := svc.Spec.Mode.Global != nil || runsOnlyOnManagers(svc.Spec)
 		if watches && isNew && !hasApps && !seesAllNodes {
 			to.NoticeAbout(project.Warns, svc.Name, `docker.sock lists only the containers of one node, named SERVICE.SLOT.TASK. To watch all nodes, set "deploy: {mode: global}"`)
@@ -83,14 +84,16 @@ func (c *Change) composeServicesOnSeveralNodes() []*store.Service {
 	return own
 }
 
-func waitsForProxy(spec *swarm.ServiceSpec) bool { return announcesItself(spec) && !readsSocket(spec) }
+func waitsForProxy(spec *swarm.ServiceSpec) bool {
+	return volumegroup.AnnouncesItself(spec) && !volumegroup.ReadsSocket(spec)
+}
 
 // visibilityOf looks for the proxy of an app: a service with the socket on one of its networks, of whichever stack.
 func (c *Change) visibilityOf(app *store.Service) visibility {
 	watched := map[string]bool{} // nodes
 	for _, n := range app.Spec.TaskTemplate.Networks {
 		for _, proxy := range c.Cluster.ServicesUsing(n.Target) {
-			if !readsSocket(proxy.Spec) {
+			if !volumegroup.ReadsSocket(proxy.Spec) {
 				continue
 			}
 

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/volumegroup"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -22,20 +23,20 @@ import (
 // splitVolumeRisks looks at the services of the stack that share a volume or a folder of the project.
 func (c *Change) splitVolumeRisks() (risks []project.Risk) {
 	specs := c.targetSpecs()
-	users := sharedVolumes(c.Cluster, specs)
-	for path, binders := range sharedBinds(specs) {
+	users := volumegroup.SharedVolumes(c.Cluster, specs)
+	for path, binders := range volumegroup.SharedBinds(specs) {
 		if c.OfProject[path] {
 			users[path] = binders
 		}
 	}
 
-	for _, g := range find(maps.Clone(users)) {
-		why := g.wantedApart()
+	for _, g := range volumegroup.Find(maps.Clone(users)) {
+		why := g.WantedApart()
 		if why == "" {
 			continue
 		}
 
-		for _, name := range g.volumes {
+		for _, name := range g.Volumes {
 			hosts := hostsOf(c.Cluster, users[name]...)
 			if len(users[name]) < 2 || len(hosts) < 2 || keptApart(c.Former, g, name) {
 				continue
@@ -54,24 +55,24 @@ func (c *Change) splitVolumeRisks() (risks []project.Risk) {
 }
 
 // keptApart reports whether several services of a revision share a volume of a group, with a placement that asks for several nodes.
-func keptApart(r ledger.Revision, g group, name string) bool {
-	var was group
+func keptApart(r ledger.Revision, g volumegroup.Group, name string) bool {
+	var was volumegroup.Group
 	sharers := 0
 	for _, spec := range r.AllSpecs() {
-		sharesIt := slices.Contains(store.LocalVolumes(spec), name) || ledger.IsPath(name) && sees(spec, name)
+		sharesIt := slices.Contains(store.LocalVolumes(spec), name) || ledger.IsPath(name) && volumegroup.Sees(spec, name)
 		if sharesIt {
 			sharers++
 		}
 
-		isMember := slices.ContainsFunc(g.members, func(member *swarm.ServiceSpec) bool { return member.Name == spec.Name })
+		isMember := slices.ContainsFunc(g.Members, func(member *swarm.ServiceSpec) bool { return member.Name == spec.Name })
 		if sharesIt || isMember {
-			was.members = append(was.members, spec)
+			was.Members = append(was.Members, spec)
 		}
 	}
 
 	// Of constraints that are equally long, the first member's count.
-	slices.SortFunc(was.members, func(a, b *swarm.ServiceSpec) int { return strings.Compare(a.Name, b.Name) })
-	return sharers > 1 && was.wantedApart() != ""
+	slices.SortFunc(was.Members, func(a, b *swarm.ServiceSpec) int { return strings.Compare(a.Name, b.Name) })
+	return sharers > 1 && was.WantedApart() != ""
 }
 
 func (c *Change) distantReaderRisks() (risks []project.Risk) {
@@ -89,7 +90,7 @@ func (c *Change) readerRisks(old, spec *swarm.ServiceSpec) (risks []project.Risk
 
 	for _, name := range ledger.ExternalVolumesOf(spec) {
 		wasMounted := old != nil && slices.Contains(store.LocalVolumes(old), name)
-		if wasMounted || writesVolume(spec, name) || !isWrittenByOtherStack(c.Cluster, c.Stack, name) {
+		if wasMounted || volumegroup.WritesVolume(spec, name) || !volumegroup.IsWrittenByOtherStack(c.Cluster, c.Stack, name) {
 			continue
 		}
 

@@ -1,4 +1,4 @@
-package deploy
+package volumegroup
 
 import (
 	"fmt"
@@ -15,8 +15,8 @@ import (
 	"skein/manager/store"
 )
 
-// sharedBinds returns the users of each path that a service writes data to, and that another service or replica binds, or a path in or above it.
-func sharedBinds(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
+// SharedBinds returns the users of each path that a service writes data to, and that another service or replica binds, or a path in or above it.
+func SharedBinds(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	specs = slices.DeleteFunc(slices.Clone(specs), func(s *swarm.ServiceSpec) bool { return !mayJoin(s) })
 	users := map[string][]*swarm.ServiceSpec{}
 	for _, writer := range specs {
@@ -25,14 +25,14 @@ func sharedBinds(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 			if _, known := users[path]; known || path == "" || strings.Contains(path, "{{") {
 				continue
 			}
-			users[path] = slices.DeleteFunc(slices.Clone(specs), func(s *swarm.ServiceSpec) bool { return !sees(s, path) })
+			users[path] = slices.DeleteFunc(slices.Clone(specs), func(s *swarm.ServiceSpec) bool { return !Sees(s, path) })
 		}
 	}
 	maps.DeleteFunc(users, func(_ string, by []*swarm.ServiceSpec) bool { return len(by) == 1 && !several(by[0]) })
 	return users
 }
 
-// sharedBoundFolders is sharedBinds for the folders of volumes with o=bind. They make no group, even inside the project: its label would
+// sharedBoundFolders is SharedBinds for the folders of volumes with o=bind. They make no group, even inside the project: its label would
 // make an unchanged file a change.
 func sharedBoundFolders(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	users := map[string][]*swarm.ServiceSpec{}
@@ -57,8 +57,8 @@ func sharedBoundFolders(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceS
 	return users
 }
 
-// sees reports whether a service binds a path, or one in or above it. The whole node, as a monitor binds it, does not count.
-func sees(s *swarm.ServiceSpec, path string) bool {
+// Sees reports whether a service binds a path, or one in or above it. The whole node, as a monitor binds it, does not count.
+func Sees(s *swarm.ServiceSpec, path string) bool {
 	return slices.ContainsFunc(s.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
 		return m.Type == mount.TypeBind && m.Source != "/" && (project.Within(m.Source, path) || project.Within(path, m.Source))
 	})
@@ -91,10 +91,10 @@ func bindWarnings(binds map[string][]*swarm.ServiceSpec) (warnings []string) {
 }
 
 // addBinders adds the nodes where members use paths that have no record, as when their tasks have started under an earlier version.
-func (g group) addBinders(tx store.ReadTx, paths []string, homes map[string]string) {
-	for _, s := range g.members {
+func (g Group) addBinders(tx store.ReadTx, paths []string, homes map[string]string) {
+	for _, s := range g.Members {
 		have := tx.ServiceByName(s.Name)
-		if have == nil || !slices.ContainsFunc(paths, func(path string) bool { return sees(have.Spec, path) }) {
+		if have == nil || !slices.ContainsFunc(paths, func(path string) bool { return Sees(have.Spec, path) }) {
 			continue
 		}
 		for _, t := range tx.TasksByService(have.Id) {

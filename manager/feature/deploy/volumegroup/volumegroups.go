@@ -1,7 +1,7 @@
 // This file finds the services and replicas of a Compose project that share local volumes or paths of the project, and has them run
 // on one node. Elsewhere each would get an empty one of the same name.
 
-package deploy
+package volumegroup
 
 import (
 	"cmp"
@@ -21,16 +21,16 @@ import (
 	"skein/manager/volumes"
 )
 
-// group is services that are connected by shared volumes, directly or through others.
-type group struct {
-	volumes []string // and paths
-	members []*swarm.ServiceSpec
+// Group is services that are connected by shared volumes, directly or through others.
+type Group struct {
+	Volumes []string // and paths
+	Members []*swarm.ServiceSpec
 }
 
-// assignVolumeGroups labels the specs of each group. tx is the cluster before the deploy. It returns a warning for each group whose volumes are, or may
+// Assign labels the specs of each group. tx is the cluster before the deploy. It returns a warning for each group whose volumes are, or may
 // come to be, on several nodes. ofProject has the bound paths that belong to the project.
-func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject map[string]bool) (warnings []string) {
-	shared, binds := sharedVolumes(tx, specs), sharedBinds(specs)
+func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject map[string]bool) (warnings []string) {
+	shared, binds := SharedVolumes(tx, specs), SharedBinds(specs)
 	for path, users := range binds {
 		if ofProject[path] {
 			shared[path] = users
@@ -39,17 +39,17 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 	}
 	shareSocket(tx, specs, shared)
 	inGroup := map[*swarm.ServiceSpec]bool{}
-	for _, g := range find(shared) {
-		for _, s := range g.members {
+	for _, g := range Find(shared) {
+		for _, s := range g.Members {
 			inGroup[s] = true
 		}
 
-		why := g.wantedApart()
+		why := g.WantedApart()
 		if why == "" {
 			nodes, grouped := g.deployed(tx)
 			if len(nodes) > 1 {
 				why = fmt.Sprintf("they have volumes on %s and %s: bring these to one node with \"skein volume mv\", and deploy again", nodes[0], nodes[1])
-				if slices.ContainsFunc(g.volumes, ledger.IsPath) {
+				if slices.ContainsFunc(g.Volumes, ledger.IsPath) {
 					why += `. Of a path, copy the files yourself, and run "skein volume adopt PATH NODE"`
 				}
 			}
@@ -57,8 +57,8 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 				g.label()
 			}
 		}
-		if why != "" && len(g.members) > 1 {
-			warnings = append(warnings, fmt.Sprintf("services that name volume %s may not see the same files: %s", strings.Join(g.volumes, ", "), why))
+		if why != "" && len(g.Members) > 1 {
+			warnings = append(warnings, fmt.Sprintf("services that name volume %s may not see the same files: %s", strings.Join(g.Volumes, ", "), why))
 		}
 	}
 
@@ -70,9 +70,9 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 	return slices.Concat(warnings, bindWarnings(binds), bindWarnings(sharedBoundFolders(specs)))
 }
 
-func (g group) label() {
+func (g Group) label() {
 	name, all := cmp.Or(g.chosenName(), g.ownName()), g.strictest()
-	for _, s := range g.members {
+	for _, s := range g.Members {
 		if s.Labels[store.LabelVolumeGroup] = name; len(placementOf(s).Constraints) < len(all) {
 			s.Labels[store.LabelGroupConstraints] = strings.Join(all, "\n")
 		}
@@ -80,23 +80,23 @@ func (g group) label() {
 }
 
 // ownName is that of the first volume, or else of the first service: a path may be too long for a label.
-func (g group) ownName() string {
-	if ledger.IsPath(g.volumes[0]) {
-		return g.members[0].Name
+func (g Group) ownName() string {
+	if ledger.IsPath(g.Volumes[0]) {
+		return g.Members[0].Name
 	}
-	return g.volumes[0]
+	return g.Volumes[0]
 }
 
 // chosenName returns the group that the user gave a member, if any.
-func (g group) chosenName() (name string) {
-	for _, s := range g.members {
+func (g Group) chosenName() (name string) {
+	for _, s := range g.Members {
 		name = cmp.Or(name, s.Labels[store.LabelVolumeGroup])
 	}
 	return name
 }
 
-// find takes the users by volume or path.
-func find(users map[string][]*swarm.ServiceSpec) (groups []group) {
+// Find takes the users by volume or path.
+func Find(users map[string][]*swarm.ServiceSpec) (groups []Group) {
 	taken, paths := map[*swarm.ServiceSpec]bool{}, map[*swarm.ServiceSpec][]string{}
 	var named, binds []string // a group keeps the name of its volume when it gets a path
 	for _, name := range slices.Sorted(maps.Keys(users)) {
@@ -110,28 +110,28 @@ func find(users map[string][]*swarm.ServiceSpec) (groups []group) {
 		}
 	}
 	for _, first := range append(named, binds...) {
-		var g group
+		var g Group
 		for next := []string{first}; len(next) > 0; next = next[1:] {
 			if users[next[0]] != nil {
-				g.volumes = append(g.volumes, next[0])
+				g.Volumes = append(g.Volumes, next[0])
 			}
 			for _, s := range users[next[0]] {
 				if !taken[s] {
-					taken[s], g.members, next = true, append(g.members, s), slices.Concat(next, store.LocalVolumes(s), paths[s])
+					taken[s], g.Members, next = true, append(g.Members, s), slices.Concat(next, store.LocalVolumes(s), paths[s])
 				}
 			}
 			delete(users, next[0])
 		}
-		if g.members != nil {
+		if g.Members != nil {
 			groups = append(groups, g)
 		}
 	}
 	return groups
 }
 
-// sharedVolumes returns the users of each volume that a service writes to. A single one counts too, for the replicas and runs that it has or
+// SharedVolumes returns the users of each volume that a service writes to. A single one counts too, for the replicas and runs that it has or
 // may get, unless it has had a copy on each node so far.
-func sharedVolumes(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
+func SharedVolumes(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	users, written := map[string][]*swarm.ServiceSpec{}, map[string]bool{}
 	for _, s := range specs {
 		if !mayJoin(s) {
@@ -161,10 +161,10 @@ func hasOwnCopies(svc *store.Service, volume string) bool {
 	return svc != nil && svc.Spec.Labels[store.LabelVolumeGroup] == "" && slices.Contains(store.LocalVolumes(svc.Spec), volume)
 }
 
-// wantedApart says what in the specs asks for several nodes, if anything.
-func (g group) wantedApart() string {
+// WantedApart says what in the specs asks for several nodes, if anything.
+func (g Group) WantedApart() string {
 	name, all := g.chosenName(), g.strictest()
-	for _, s := range g.members {
+	for _, s := range g.Members {
 		if cmp.Or(s.Labels[store.LabelVolumeGroup], name) != name {
 			return "their labels " + store.LabelVolumeGroup + " differ: give them the same"
 		}
@@ -180,10 +180,10 @@ func (g group) wantedApart() string {
 }
 
 // deployed returns the host names of the nodes where the members' volumes live, and whether a member is in a group already.
-func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
+func (g Group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 	catalog, wanted, homes := volumes.Open(tx, nil), map[string]bool{}, map[string]string{}
-	paths := slices.DeleteFunc(slices.Clone(g.volumes), func(name string) bool { return !ledger.IsPath(name) })
-	for _, s := range g.members {
+	paths := slices.DeleteFunc(slices.Clone(g.Volumes), func(name string) bool { return !ledger.IsPath(name) })
+	for _, s := range g.Members {
 		for _, v := range append(store.LocalVolumes(s), paths...) {
 			copies := catalog.Shared(v)
 			for _, cp := range copies {
@@ -194,7 +194,7 @@ func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 			wanted[v] = len(copies) == 0 // until its first task starts, a volume has a home and no record
 		}
 	}
-	for _, s := range g.members {
+	for _, s := range g.Members {
 		if have := tx.ServiceByName(s.Name); have != nil {
 			grouped = grouped || have.Spec.Labels[store.LabelVolumeGroup] != ""
 			tx.EachVolumeHome(have.Id, func(_ uint64, volume, node string) {
@@ -209,8 +209,8 @@ func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 }
 
 // strictest returns the longest of the members' constraints.
-func (g group) strictest() (all []string) {
-	for _, s := range g.members {
+func (g Group) strictest() (all []string) {
+	for _, s := range g.Members {
 		if own := placementOf(s).Constraints; len(own) > len(all) {
 			all = own
 		}

@@ -1,7 +1,7 @@
 // This file keeps the replicas of a service beside an external volume that it only reads, and that another stack writes. On any other
 // node a replica would get an empty volume of the same name.
 
-package deploy
+package volumegroup
 
 import (
 	"slices"
@@ -33,7 +33,7 @@ func groupReader(tx store.ReadTx, spec *swarm.ServiceSpec) {
 	}
 
 	for _, name := range newExternalVolumes(tx, spec) {
-		if canRunBeside(tx, spec, name) && isWrittenByOtherStack(tx, spec.Labels[api.StackLabel], name) {
+		if canRunBeside(tx, spec, name) && IsWrittenByOtherStack(tx, spec.Labels[api.StackLabel], name) {
 			spec.Labels[store.LabelVolumeGroup] = name
 			return
 		}
@@ -46,7 +46,7 @@ func mayFollowVolume(spec *swarm.ServiceSpec) bool {
 		return false
 	}
 	return !slices.ContainsFunc(store.LocalVolumes(spec), func(name string) bool {
-		return volume.IsTemplate(name) || writesVolume(spec, name)
+		return volume.IsTemplate(name) || WritesVolume(spec, name)
 	})
 }
 
@@ -84,14 +84,14 @@ func canRunBeside(tx store.ReadTx, spec *swarm.ServiceSpec, name string) bool {
 	return true
 }
 
-// isWrittenByOtherStack reports whether a service outside a stack mounts a volume writable. One that is stopped counts too.
-func isWrittenByOtherStack(tx store.ReadTx, stack, name string) bool {
+// IsWrittenByOtherStack reports whether a service outside a stack mounts a volume writable. One that is stopped counts too.
+func IsWrittenByOtherStack(tx store.ReadTx, stack, name string) bool {
 	return slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
-		return svc.Spec.Labels[api.StackLabel] != stack && writesVolume(svc.Spec, name)
+		return svc.Spec.Labels[api.StackLabel] != stack && WritesVolume(svc.Spec, name)
 	})
 }
 
-func writesVolume(spec *swarm.ServiceSpec, name string) bool {
+func WritesVolume(spec *swarm.ServiceSpec, name string) bool {
 	container := spec.TaskTemplate.ContainerSpec
 	return container != nil && slices.ContainsFunc(container.Mounts, func(m mount.Mount) bool {
 		return m.Type == mount.TypeVolume && m.Source == name && !m.ReadOnly
