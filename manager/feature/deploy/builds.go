@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -29,7 +30,7 @@ type goodRevision struct {
 
 func (s *server) getRelease(_ context.Context, r feature.Request) (out project.Release, err error) {
 	undecodable := s.Store.View(func(tx store.ReadTx) {
-		user := userOf(tx, r.Author)
+		user := review.UserOf(tx, r.Author)
 
 		var found goodRevision
 		found, err = findRelease(tx, user, r.Ref, appvars.AfterAllRevisions)

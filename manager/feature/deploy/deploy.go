@@ -13,6 +13,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 )
@@ -88,10 +89,10 @@ func (s *server) checkStack(_ context.Context, r feature.Request, c project.Chec
 	}
 
 	err := s.Store.View(func(tx store.ReadTx) {
-		change := &Change{Intent: project.IntentDeploy, Stack: r.Ref, User: userOf(tx, r.Author), Cluster: tx, Before: ledger.Capture(tx, r.Ref)}
+		change := &review.Change{Intent: project.IntentDeploy, Stack: r.Ref, User: review.UserOf(tx, r.Author), Cluster: tx, Before: ledger.Capture(tx, r.Ref)}
 		_, change.IsPreview = previewstate.Get(tx, r.Ref)
 		change.Client.NewEnvFiles = c.NewEnvFiles
-		refused.Risks = Find(change, BeforePlan)
+		refused.Risks = review.Find(change, review.BeforePlan)
 	})
 	return refused, err
 }

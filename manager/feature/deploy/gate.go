@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 )
 
@@ -16,9 +17,9 @@ import (
 func (p *planner) isGated() bool { return p.intent.BringsFiles() && !p.isPreview }
 
 // asChange returns the plan as far as it is made.
-func (p *planner) asChange(tx store.ReadTx) *Change {
-	return &Change{
-		Intent: p.intent, IsPreview: p.isPreview, Stack: p.stack, User: userOf(tx, p.author),
+func (p *planner) asChange(tx store.ReadTx) *review.Change {
+	return &review.Change{
+		Intent: p.intent, IsPreview: p.isPreview, Stack: p.stack, User: review.UserOf(tx, p.author),
 		Project: &p.Project, Client: p.review, Cluster: tx,
 		Former: p.former(tx), Before: p.before, Target: p.target, Steps: p.rec.Steps, Plan: &p.plan,
 		Facts: p.facts,
@@ -26,7 +27,7 @@ func (p *planner) asChange(tx store.ReadTx) *Change {
 }
 
 // remark returns the part of a plan that adds the notices of a remark.
-func (p *planner) remark(remark func(*Change, Reader)) func(context.Context) error {
+func (p *planner) remark(remark func(*review.Change, review.Reader)) func(context.Context) error {
 	return func(context.Context) error {
 		p.view(func(tx store.ReadTx) { remark(p.asChange(tx), p) })
 		return nil
@@ -54,8 +55,8 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 
 	err = p.cluster.View(func(tx store.ReadTx) {
 		change := p.asChange(tx)
-		p.risks = Find(change, BeforePlan, BeforeBuilds, AfterPlan)
-		notices = slices.Concat(Judge(p.risks, p.review.Allow, p.knowsGate), notices, change.NeighbourNotices())
+		p.risks = review.Find(change, review.BeforePlan, review.BeforeBuilds, review.AfterPlan)
+		notices = slices.Concat(review.Judge(p.risks, p.review.Allow, p.knowsGate), notices, change.NeighbourNotices())
 	})
 	p.hideInNotices(notices)
 	return notices, err
@@ -73,7 +74,7 @@ func (s *server) planBeforeBuilds(ctx context.Context, req *request) (project.Pl
 
 	draft := project.Plan{Stack: req.stack, Changes: []project.Change{}}
 	err = p.cluster.View(func(tx store.ReadTx) {
-		draft.Notices = Judge(Find(p.asChange(tx), BeforeBuilds), p.review.Allow, p.knowsGate)
+		draft.Notices = review.Judge(review.Find(p.asChange(tx), review.BeforeBuilds), p.review.Allow, p.knowsGate)
 	})
 	p.hideInNotices(draft.Notices)
 	return draft, err

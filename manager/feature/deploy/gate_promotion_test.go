@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 )
 
@@ -61,7 +62,7 @@ func TestAPromotionAfterAFailedDeploy(t *testing.T) {
 
 				var got string
 				c.store.View(func(tx store.ReadTx) {
-					change := &Change{Stack: "live", Project: &promotion, Client: project.Review{CheckoutCommit: test.checkout}, Cluster: tx}
+					change := &review.Change{Stack: "live", Project: &promotion, Client: project.Review{CheckoutCommit: test.checkout}, Cluster: tx}
 					for _, risk := range risksWithCode(project.RiskFailedRelease, change) {
 						got += risk.Name
 					}
@@ -114,6 +115,6 @@ func TestAPromotionWithoutChangesAfterAFailedDeploy(t *testing.T) {
 }
 
 // risksWithCode runs one rule alone.
-func risksWithCode(code project.RiskCode, change *Change) []project.Risk {
-	return Rules[slices.IndexFunc(Rules, func(rule Rule) bool { return rule.Code == code })].Check(change)
+func risksWithCode(code project.RiskCode, change *review.Change) []project.Risk {
+	return review.Rules[slices.IndexFunc(review.Rules, func(rule review.Rule) bool { return rule.Code == code })].Check(change)
 }

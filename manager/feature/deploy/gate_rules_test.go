@@ -20,6 +20,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 )
 
 // ruleCases are two requests to one cluster. They differ in as little as possible.
@@ -40,7 +41,7 @@ type planRequest struct {
 }
 
 func TestEachRuleRefusesAndPasses(t *testing.T) {
-	for _, rule := range Rules {
+	for _, rule := range review.Rules {
 		t.Run(string(rule.Code), func(t *testing.T) {
 			setUp := casesOfRules[rule.Code]
 			if rule.Code == rule.Code.OfClient() {
@@ -57,7 +58,7 @@ func TestEachRuleRefusesAndPasses(t *testing.T) {
 
 func TestEachCaseHasARule(t *testing.T) {
 	for code := range casesOfRules {
-		if !slices.ContainsFunc(Rules, func(rule Rule) bool { return rule.Code == code }) {
+		if !slices.ContainsFunc(review.Rules, func(rule review.Rule) bool { return rule.Code == code }) {
 			t.Errorf("Rules has no rule %s", code)
 		}
 	}

@@ -11,12 +11,13 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/runtime/errkind"
 )
 
 // order gives the steps their phases and conditions, and sorts them. It returns them in waves, of which each waits only for earlier ones.
 // The gaps are where that order leaves a route open for a while.
-func order(rec *ledger.Record, before, target ledger.Revision) (waves [][]*ledger.Step, gaps []Gap, _ error) {
+func order(rec *ledger.Record, before, target ledger.Revision) (waves [][]*ledger.Step, gaps []review.Gap, _ error) {
 	setConditions(rec, before, target)
 	setPhases(rec, target)
 	gaps = handOverGates(rec, before, target)

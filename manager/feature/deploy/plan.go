@@ -19,6 +19,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/headroom"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -70,7 +71,7 @@ type planner struct {
 	placeholderIDs map[string]string         // by name
 
 	isPreview bool
-	facts     Facts          // for the gate
+	facts     review.Facts   // for the gate
 	risks     []project.Risk // that it has found
 
 	paths volumes.ProjectPaths // with the binds of the request
@@ -196,14 +197,14 @@ func (p *planner) run(ctx context.Context) error {
 		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials,
 
 		// These see the target, and the services and tasks as they still are.
-		p.remark(GlobalConstraints), p.warnOfMissingMembers, p.remark(NetworkMoves), p.noteServing,
+		p.remark(review.GlobalConstraints), p.warnOfMissingMembers, p.remark(review.NetworkMoves), p.noteServing,
 
 		p.planTasks,
 
-		p.warnOfSharedNodes, p.remark(NameClashes), p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
-		p.remark(Sockets), p.remark(Exposures), p.remark(OpenPreviews),
+		p.warnOfSharedNodes, p.remark(review.NameClashes), p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
+		p.remark(review.Sockets), p.remark(review.Exposures), p.remark(review.OpenPreviews),
 		p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets, p.planRouteRetests,
-		p.remark(EndedFailover), p.remark(UnreachableTargets), p.remark(DockerRootBinds), p.remark(RunningOneOffs), p.describeRollout,
+		p.remark(review.EndedFailover), p.remark(review.UnreachableTargets), p.remark(review.DockerRootBinds), p.remark(review.RunningOneOffs), p.describeRollout,
 	}
 	if err := p.runParts(ctx, parts...); err != nil {
 		return err
@@ -232,7 +233,7 @@ func errChanged(stack string) error {
 // digest covers what the plan shows and what it does not: whole specs, and contents. With the cluster's key in it, a digest in a log of a
 // build does not help to guess a secret.
 func (p *planner) digest(tx store.ReadTx) string {
-	return ledger.Digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, createdEmpty(p.plan.Volumes), p.target.Objects(), p.Networks, p.Secrets, p.Configs)
+	return ledger.Digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, review.CreatedEmpty(p.plan.Volumes), p.target.Objects(), p.Networks, p.Secrets, p.Configs)
 }
 
 // planTasks writes the services to the copy in the order of the deploy, and notes what becomes of their tasks.

@@ -10,10 +10,10 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/manager/api"
-	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -76,7 +76,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	if staysUploaded(b, carried) {
 		if !b.HasFiles() {
 			return errkind.Invalid("%s was uploaded with earlier deploys of stack %s, but cannot be now: %s. Fix that, or set %s to mount a path of the nodes, which is empty where it is missing",
-				b.Path, p.stack, b.Why, bindSetting(b, project.BindNode))
+				b.Path, p.stack, b.Why, review.BindSetting(b, project.BindNode))
 		}
 		return p.carry(ctx, b)
 	}
@@ -91,7 +91,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	switch outcome := b.Outcome(); {
 	case b.HasFiles() && !taken:
 		if outcome == project.BindUploadOffered && mayWrite(p.Services, b) {
-			p.NoticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set `+sharedSetting(project.BindNode)+copyFileFirst)
+			p.NoticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set `+review.SharedSetting(project.BindNode)+copyFileFirst)
 		}
 		return p.carry(ctx, b)
 	case outcome == project.BindUploadForced:
@@ -152,17 +152,7 @@ func mayWrite(services []project.Service, b project.Bind) bool {
 	return slices.ContainsFunc(services, func(s project.Service) bool { return slices.ContainsFunc(ledger.BindsOf(&s.Spec), writable) })
 }
 
-// bindSetting is the key of a Compose file that decides about a bind.
-func bindSetting(b project.Bind, value string) string {
-	return fmt.Sprintf(`"x-skein: {binds: {%s: %s}}"`, printable.YAMLPath(b.Path), value)
-}
-
-// sharedSetting is bindSetting for a notice that several binds may share.
-func sharedSetting(value string) string {
-	return fmt.Sprintf(`"x-skein: {binds: {PATH: %s}}"`, value)
-}
-
-// nameSinglePaths fills in each sharedSetting whose notice has turned out to be about only one bind.
+// nameSinglePaths fills in each review.SharedSetting whose notice has turned out to be about only one bind.
 func (p *planner) nameSinglePaths() {
 	for i := range p.states {
 		notice := &p.states[i]
@@ -170,7 +160,7 @@ func (p *planner) nameSinglePaths() {
 			continue
 		}
 		for _, value := range []string{project.BindFiles, project.BindNode} {
-			notice.Text = strings.ReplaceAll(notice.Text, sharedSetting(value), bindSetting(project.Bind{Path: notice.subjects[0]}, value))
+			notice.Text = strings.ReplaceAll(notice.Text, review.SharedSetting(value), review.BindSetting(project.Bind{Path: notice.subjects[0]}, value))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -59,7 +60,7 @@ func (p *planner) noteServing(context.Context) error {
 
 // noteFailover must run before the plan writes to its copy of the cluster.
 func (p *planner) noteFailover(context.Context) error {
-	p.view(func(tx store.ReadTx) { p.facts.CouldFailOver = AbleToFailOver(tx, p.before) })
+	p.view(func(tx store.ReadTx) { p.facts.CouldFailOver = review.AbleToFailOver(tx, p.before) })
 	return nil
 }
 

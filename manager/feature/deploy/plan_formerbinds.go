@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -41,7 +42,7 @@ func (s *settler) couldBe(b project.Bind, was mount.Mount) bool {
 		return true
 	case was.Source == "", s.isOfOtherFolder(b, was.Source):
 		return false
-	case isWholeProject(b):
+	case review.IsWholeProject(b):
 		return s.seeded[b.Path] || s.isFolderOfOtherCheckout(b, was.Source)
 	}
 	return endsAlike(b, was)

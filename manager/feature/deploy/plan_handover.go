@@ -5,13 +5,14 @@ import (
 
 	"skein/manager/api/protection"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 )
 
 // This file orders the steps of a deploy that hands a password or an allowlist from one service to another.
 
 // handOverGates has a service that gives up a protected route wait for those that protect its host afterwards. Otherwise the routes of
 // other services would be open in between. It returns the handovers that hooks or depends_on rule out.
-func handOverGates(rec *ledger.Record, before, target ledger.Revision) (gaps []Gap) {
+func handOverGates(rec *ledger.Record, before, target ledger.Revision) (gaps []review.Gap) {
 	remaining := protection.RoutesOf(target.AllSpecs()...)
 	former := protection.RoutesOf(before.AllSpecs()...)
 	for _, was := range former {
@@ -30,7 +31,7 @@ func handOverGates(rec *ledger.Record, before, target ledger.Revision) (gaps []G
 				if !hasOpenRoute(former, was.Address, giver.Name) && !hasOpenRoute(remaining, was.Address, taker.Name) {
 					continue // Nothing serves the address in between, as when a service is renamed.
 				}
-				gaps = append(gaps, Gap{Route: was, Giver: giver.Name, Taker: taker.Name})
+				gaps = append(gaps, review.Gap{Route: was, Giver: giver.Name, Taker: taker.Name})
 			case giver.After[taker.Name] == "":
 				giver.After[taker.Name] = ledger.WhenWritten
 			}

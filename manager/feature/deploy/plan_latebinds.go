@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -88,7 +89,7 @@ func (p *planner) planLateReadOnly(ctx context.Context, b project.Bind) error {
 		return nil
 	}
 
-	p.askNodes(HidingUpload(b, local, p.nodesThatHad(b.Source)))
+	p.askNodes(review.HidingUpload(b, local, p.nodesThatHad(b.Source)))
 
 	// The rule on replaced storage would take a path without a report for data. The nodes' answer is more exact.
 	for service, written := range p.facts.Written {

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 	"skein/runtime/packed"
@@ -97,22 +98,22 @@ func (p *planner) warnOfNodePath(b project.Bind) {
 func (p *planner) checkHiddenFiles(b project.Bind, local project.LocalFiles, taken bool) {
 	p.view(func(tx store.ReadTx) { taken = taken && boundBefore(tx, b.Source) })
 
-	p.askNodes(MissingFiles(b, local, taken))
+	p.askNodes(review.MissingFiles(b, local, taken))
 }
 
 // checkChangedSource leaves written data to the gate's rule on replaced storage.
 func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
-	if !former.ReadOnly && !isWholeProject(b) {
+	if !former.ReadOnly && !review.IsWholeProject(b) {
 		return
 	}
 
 	if !p.isGated() {
 		p.NoticeAbout(project.Warns, b.Path, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is empty where it is missing. %s", former.Source, b.Source,
-			FixForChangedSource(b)))
+			review.FixForChangedSource(b)))
 		return
 	}
 
-	p.askNodes(ChangedSource(b, former))
+	p.askNodes(review.ChangedSource(b, former))
 }
 
 // checkStaleSeeds is for a folder whose seeds have grown too large, or cannot be read.
@@ -122,14 +123,14 @@ func (p *planner) checkStaleSeeds(b project.Bind) (isAsked bool) {
 		return false
 	}
 
-	p.askNodes(StaleSeeds(b, p.review.LocalFiles[i]))
+	p.askNodes(review.StaleSeeds(b, p.review.LocalFiles[i]))
 	return true
 }
 
 // checkReleaseFolder is for a bind of the whole project that stays on another folder than the one of this deploy.
 func (p *planner) checkReleaseFolder(b project.Bind) {
 	local, hasLocal := p.localFiles(b)
-	staysElsewhere := hasLocal && isWholeProject(b) && b.Relative && local.Source != b.Source
+	staysElsewhere := hasLocal && review.IsWholeProject(b) && b.Relative && local.Source != b.Source
 	if !staysElsewhere || !bindsPath(p.before, b.Source) || !p.isGated() {
 		return
 	}
@@ -140,21 +141,15 @@ func (p *planner) checkReleaseFolder(b project.Bind) {
 		bind = mounts[slices.IndexFunc(mounts, ledger.SourceIs(b.Source))]
 	}
 
-	p.askNodes(ReleaseFolder(b, local, bind))
+	p.askNodes(review.ReleaseFolder(b, local, bind))
 }
 
 // howToDecide names the setting that ends a doubt.
 func howToDecide(b project.Bind) string {
-	if isUploadable(b) {
-		return "Decide with " + sharedSetting(project.BindFiles) + ` or "node"`
+	if review.IsUploadable(b) {
+		return "Decide with " + review.SharedSetting(project.BindFiles) + ` or "node"`
 	}
-	return "Set " + sharedSetting(project.BindNode) + " to keep the node's path"
-}
-
-// isUploadable reports whether the request shows that "files" would be accepted for a bind. Of other binds, the client says that in Why.
-func isUploadable(b project.Bind) bool {
-	hasOnlySeeds := b.Outcome() == project.BindSeeded && len(b.Untracked) == 0
-	return b.HasFiles() || hasOnlySeeds && len(b.Seeds) <= project.MaxServiceFiles
+	return "Set " + review.SharedSetting(project.BindNode) + " to keep the node's path"
 }
 
 // checkRemainingBinds looks at the binds that did not become files.
@@ -186,7 +181,7 @@ func (p *planner) isAnswered(source string) bool {
 	isSettled := func(b project.Bind) bool {
 		return b.Source == source && b.Outcome().Is(project.BindLeftToNode, project.BindSeeded)
 	}
-	isAsked := func(c *PathCheck) bool { return c.Source == source }
+	isAsked := func(c *review.PathCheck) bool { return c.Source == source }
 	return slices.ContainsFunc(p.Binds, isSettled) || slices.ContainsFunc(p.facts.PathChecks, isAsked)
 }
 
@@ -203,5 +198,5 @@ func (p *planner) checkReplacedUpload(service, source, target string) {
 		return
 	}
 
-	p.askNodes(ReplacedUpload(service, source, target))
+	p.askNodes(review.ReplacedUpload(service, source, target))
 }

@@ -15,6 +15,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -54,10 +55,10 @@ func (n nodePaths) Inspect(hostPath string, samples []project.FileSample) (*volu
 func (s *server) gatherPathFacts(ctx context.Context, p *planner) error {
 	var user *api.User
 	err := p.cluster.View(func(tx store.ReadTx) {
-		user = userOf(tx, p.author)
+		user = review.UserOf(tx, p.author)
 		for _, check := range p.facts.PathChecks {
 			for _, node := range distinctNodes(slices.Concat(check.FormerNodes, p.nodesOfPath(tx, check.Source))) {
-				check.Verdicts = append(check.Verdicts, PathVerdict{Node: node})
+				check.Verdicts = append(check.Verdicts, review.PathVerdict{Node: node})
 			}
 		}
 	})
@@ -86,7 +87,9 @@ func (s *server) gatherPathFacts(ctx context.Context, p *planner) error {
 	return ctx.Err()
 }
 
-func (p *planner) askNodes(check *PathCheck) { p.facts.PathChecks = append(p.facts.PathChecks, check) }
+func (p *planner) askNodes(check *review.PathCheck) {
+	p.facts.PathChecks = append(p.facts.PathChecks, check)
+}
 
 // bindersOf returns the services of the request that bind a path.
 func (p *planner) bindersOf(source string) (specs []*swarm.ServiceSpec) {

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -83,7 +84,7 @@ func (p *planner) settlePaths() error {
 			return errkind.Denied("%s is the path %s of the nodes, but the grants of %s were checked for %s: upgrade all managers, and deploy again",
 				b.Path, onNodes, p.author, b.Source)
 		}
-		if !isWholeProject(b) && !bindsPath(p.before, onNodes) {
+		if !review.IsWholeProject(b) && !bindsPath(p.before, onNodes) {
 			p.NoticeAbout(project.Informs, b.Path, fmt.Sprintf("is the path %s of the nodes, where the stack has its data: write %s to use that instead", onNodes, b.Source))
 		}
 	}
@@ -96,7 +97,7 @@ func (p *planner) settlePaths() error {
 // describeFixedCheckout is for the mount of a bind of the whole project.
 func describeFixedCheckout(inProject string, m mount.Mount) string {
 	return fmt.Sprintf("%q stands for the folder %s of the nodes. If you deploy from another folder on the server, write %q to use that one. "+
-		"Files that tasks have written would stay behind", inProject, m.Source, bindOfEachCheckout(inProject, m))
+		"Files that tasks have written would stay behind", inProject, m.Source, review.BindOfEachCheckout(inProject, m))
 }
 
 // settleAll also adds the writable binds to s.record.
@@ -160,7 +161,7 @@ func (s *settler) settleAt(b project.Bind, onNodes string, hasData bool) {
 
 // isCheckoutItself reports whether a bind is the whole project, and stands for whichever checkout is deployed.
 func (s *settler) isCheckoutItself(b project.Bind) bool {
-	if !isWholeProject(b) || s.record.OnNodes[path.Clean(b.Path)] != "" {
+	if !review.IsWholeProject(b) || s.record.OnNodes[path.Clean(b.Path)] != "" {
 		return false
 	}
 	if s.seeded[b.Path] {
@@ -234,6 +235,3 @@ func encloses(outer, inner string) bool {
 }
 
 func isOutsideProject(name string) bool { return ledger.IsPath(name) || project.Within(name, "..") }
-
-// isWholeProject reports whether a bind is the project's directory or one above it, whose name differs between checkouts.
-func isWholeProject(b project.Bind) bool { return path.Clean("/"+b.Path) == "/" }

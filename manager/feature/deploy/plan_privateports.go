@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/review"
 )
 
 // decidePrivatePorts gives a label to each port of a database, broker or debugger for which the file names no address.
@@ -19,7 +20,7 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 	deployed := p.before.Services[spec.Name].Spec
 	for _, port := range hostaddr.Undecided(spec) {
 		key := hostaddr.Key(port.PortConfig)
-		subject := PublicPort{Service: spec.Name, Private: port}.String()
+		subject := review.PublicPort{Service: spec.Name, Private: port}.String()
 		isPublic := deployed != nil && hostaddr.Publishes(deployed, key) && hostaddr.Of(deployed.Labels, port.PortConfig) == nil
 		if spec.Labels == nil {
 			spec.Labels = map[string]string{}
@@ -40,11 +41,11 @@ func (p *planner) decidePrivatePorts(spec *swarm.ServiceSpec) {
 
 		// The label is there even if the plan is refused, so that the answer to a terminal's question leaves the plan's digest as it is.
 		spec.Labels[key] = hostaddr.Public
-		if deployed.Labels[key] == hostaddr.Public || slices.Contains(p.review.Allow, nameToAllow(port.PortConfig)) {
+		if deployed.Labels[key] == hostaddr.Public || slices.Contains(p.review.Allow, review.NameToAllow(port.PortConfig)) {
 			p.NoticeAbout(project.Informs, subject, `stays public on purpose. To close it, put "127.0.0.1:" before it`)
 		}
 		if deployed.Labels[key] != hostaddr.Public {
-			p.facts.PublicPorts = append(p.facts.PublicPorts, PublicPort{Service: spec.Name, Private: port})
+			p.facts.PublicPorts = append(p.facts.PublicPorts, review.PublicPort{Service: spec.Name, Private: port})
 		}
 	}
 }

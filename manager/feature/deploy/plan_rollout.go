@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/feature/routes"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -74,7 +75,7 @@ func (p *planner) describeOrder(tx store.ReadTx, svc *store.Service, c project.C
 
 // testedPaths leaves out the routes that the deploy adds: only one that answered before is asked again.
 func (p *planner) testedPaths(tx store.ReadTx) (paths []string) {
-	change := finishedChange(p.stack, p.rec.Steps)
+	change := review.FinishedChange(p.stack, p.rec.Steps)
 	existed := map[string]bool{}
 	for _, svc := range p.before.Services {
 		for _, r := range route.OfSpec(svc.Spec) {

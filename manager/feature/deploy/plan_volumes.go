@@ -8,7 +8,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
-	"skein/manager/api/volume"
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/data/csi"
 	"skein/manager/feature/deploy/ledger"
@@ -75,14 +74,4 @@ func (p *planner) planVolumes(context.Context) error {
 		}
 	})
 	return nil
-}
-
-// createdEmpty lists the volumes that a person must have seen in a plan before it is applied.
-func createdEmpty(planned []volume.Planned) (names []string) {
-	for _, v := range planned {
-		if v.Effect == volume.CreatedEmpty {
-			names = append(names, v.Name)
-		}
-	}
-	return names
 }

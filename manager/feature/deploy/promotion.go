@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/images"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -41,7 +42,7 @@ func (p *planner) planPromotion(ctx context.Context) (err error) {
 	if err := p.takeBuilds(from); err != nil {
 		return err
 	}
-	p.facts.Release = &Release{ID: from.ID, Stack: from.Stack, Source: from.source, Builds: p.promoted, Deployed: deployed, LastPromoted: lastPromoted}
+	p.facts.Release = &review.Release{ID: from.ID, Stack: from.Stack, Source: from.source, Builds: p.promoted, Deployed: deployed, LastPromoted: lastPromoted}
 
 	if p.Source != nil {
 		source := *p.Source
@@ -66,7 +67,7 @@ func (p *planner) findPromotedRelease(tx store.ReadTx) (goodRevision, error) {
 		return goodRevision{}, errkind.Invalid("a preview runs the code of its branch, and takes no images from another stack")
 	}
 
-	from, err := findRelease(tx, userOf(tx, p.author), stack, number)
+	from, err := findRelease(tx, review.UserOf(tx, p.author), stack, number)
 	if err == nil && from.Revision != number {
 		err = errkind.Conflict("%.200s is not a revision that has succeeded, or is not kept any more: deploy again", p.Promotion.From)
 	}

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 	"skein/manager/store/previewstate"
@@ -63,7 +64,7 @@ func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.S
 
 // describe tells a user who may remove the stack what that would do. removedTogether are the stacks that go with it.
 func (r Removal) describe(tx store.ReadTx, removedTogether []string, author api.Author, out *project.Stack) {
-	user := userOf(tx, author)
+	user := review.UserOf(tx, author)
 	if !user.MayDeploy(r.Stack) {
 		return
 	}
@@ -81,7 +82,7 @@ func (r Removal) describe(tx store.ReadTx, removedTogether []string, author api.
 	slices.Sort(out.SecretsKept)
 	slices.Sort(out.SecretsLost)
 
-	out.RemovalNotices = RemovalNotices(tx, r.Stack, removed, removedTogether, user)
+	out.RemovalNotices = review.RemovalNotices(tx, r.Stack, removed, removedTogether, user)
 	out.Removable = len(r.Objects(tx))
 }
 

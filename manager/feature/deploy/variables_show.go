@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/variables"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/volumes"
@@ -26,7 +27,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, ledger.Capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
-		out.OthersImages = othersImages(tx, r.Ref, source, userOf(tx, r.Author))
+		out.OthersImages = othersImages(tx, r.Ref, source, review.UserOf(tx, r.Author))
 		out.EnvFilesByProject = envFilesByProject(tx, source.Inputs.Project)
 		out.UnfilledBinds = volumes.Projects.Get(tx, r.Ref).Value.Unfilled
 		out.Source = &source

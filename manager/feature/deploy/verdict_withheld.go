@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 )
 
@@ -92,7 +93,7 @@ func lostEditOf(r *ledger.Record) *project.Cause {
 func checkoutCure(spec *swarm.ServiceSpec, c seedConflict) string {
 	folder, _, _ := project.ParseSeedTarget(c.Target)
 	for _, m := range ledger.BindsOf(spec) {
-		if path.Clean(m.Target) == folder && isWholeProject(project.Bind{Path: c.wanted.bind}) {
+		if path.Clean(m.Target) == folder && review.IsWholeProject(project.Bind{Path: c.wanted.bind}) {
 			return ". " + describeFixedCheckout(c.wanted.bind, m)
 		}
 	}
@@ -121,7 +122,7 @@ func describeChanged(files []file, node, service string) string {
 func describeCheckout(files []file, node string) string {
 	return fmt.Sprintf("%s: not updated on node %s, where the file is part of a Git checkout. "+
 		"Update that checkout. Or, if the folder has at most %d files and no task writes to it, bind it with :ro and set %s",
-		listPaths(files), node, project.MaxServiceFiles, bindSetting(project.Bind{Path: files[0].bind}, project.BindFiles))
+		listPaths(files), node, project.MaxServiceFiles, review.BindSetting(project.Bind{Path: files[0].bind}, project.BindFiles))
 }
 
 func listPaths(files []file) string {
