@@ -171,7 +171,7 @@ func (s *server) apply(ctx context.Context, req *request) (project.Deploy, error
 	if err != nil {
 		return project.Deploy{}, err
 	}
-	if _, err := s.advance(ctx, rec.ID, &store.Document[ledger.Revision]{}); err != nil {
+	if err := s.driver.Begin(ctx, rec.ID); err != nil {
 		s.Log.Warn("first step of a deploy failed, trying again", "deploy", rec.ID, "err", err)
 	}
 

@@ -20,8 +20,8 @@ import (
 
 type server struct {
 	feature.Env
-	control   control.Config
-	listeners listeners
+	control control.Config
+	driver  *Driver
 	// planning admits one plan at a time: each has a copy of the store.
 	planning chan struct{}
 	line     line
@@ -33,12 +33,12 @@ type server struct {
 // New returns the feature. Plans are checked by a control server with the given configuration. Without a source, deploys compare no answers.
 // Only promotions call isAvailable, with the digest of an image.
 func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable func(digest string) bool) feature.Feature {
-	s := &server{Env: env, control: cfg, listeners: listeners{source: source, byDeploy: map[string]*listener{}}, planning: make(chan struct{}, 1)}
+	s := &server{Env: env, control: cfg, driver: NewDriver(env, cfg.Observer, source), planning: make(chan struct{}, 1)}
 	s.isAvailable = isAvailable
 	f := feature.Feature{
 		Name: "deploys",
 		Lead: func(ctx context.Context) error {
-			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return ledger.Active.Names(tx, "") }, s.drive)
+			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return ledger.Active.Names(tx, "") }, s.driver.drive)
 		},
 		Routes: feature.Routes(
 			endpoint.Bind(endpoint.GetStack, s.getStack),

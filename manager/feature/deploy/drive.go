@@ -11,7 +11,10 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/control"
 	"skein/manager/control/check"
+	"skein/manager/feature"
+	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
@@ -22,22 +25,40 @@ const minPause = 100 * time.Millisecond
 // maxSendings bounds how often one pass is repeated for test requests. Those of many services could follow each other without end.
 const maxSendings = 3
 
+// Driver makes and commits the passes of running deploys. All that it keeps in memory, a new leader can do without.
+type Driver struct {
+	feature.Env
+	observer  func() control.Observer // may be nil, or return nil
+	listeners listeners
+}
+
+// NewDriver returns a Driver. Without a source, deploys compare no responses.
+func NewDriver(env feature.Env, observer func() control.Observer, source answers.Source) *Driver {
+	return &Driver{Env: env, observer: observer, listeners: listeners{source: source, byDeploy: map[string]*listener{}}}
+}
+
+// Begin makes the first pass of a deploy that was just stored, so that its response shows the first steps.
+func (d *Driver) Begin(ctx context.Context, id string) error {
+	_, err := d.advance(ctx, id, &store.Document[ledger.Revision]{})
+	return err
+}
+
 // drive takes a deploy to its verdict.
-func (s *server) drive(ctx context.Context, id string) error {
+func (d *Driver) drive(ctx context.Context, id string) error {
 	var target store.Document[ledger.Revision]
-	_, release := s.listeners.hold(id) // what it has heard must last from pass to pass
+	_, release := d.listeners.hold(id) // what it has heard must last from pass to pass
 	defer release()
-	return s.follow(ctx, func() (time.Time, bool, error) {
-		wake, err := s.advance(ctx, id, &target)
+	return d.follow(ctx, func() (time.Time, bool, error) {
+		wake, err := d.advance(ctx, id, &target)
 		var over bool
-		undecodable := s.Store.View(func(tx store.ReadTx) { over = ledger.Active.Get(tx, id).Version == 0 })
+		undecodable := d.Store.View(func(tx store.ReadTx) { over = ledger.Active.Get(tx, id).Version == 0 })
 		return wake, over, cmp.Or(undecodable, err)
 	})
 }
 
 // follow calls look after changes of the store and at the time that it returns, until it reports the end.
-func (s *server) follow(ctx context.Context, look func() (wake time.Time, over bool, _ error)) error {
-	w := s.Store.Watch(store.KindService, store.KindTask, store.KindNode, store.KindDocument)
+func (d *Driver) follow(ctx context.Context, look func() (wake time.Time, over bool, _ error)) error {
+	w := d.Store.Watch(store.KindService, store.KindTask, store.KindNode, store.KindDocument)
 	defer w.Close()
 	for ctx.Err() == nil {
 		w.Discard()
@@ -65,8 +86,8 @@ func (s *server) follow(ctx context.Context, look func() (wake time.Time, over b
 }
 
 // advance makes and commits one pass over a deploy, and returns when the next one is due.
-func (s *server) advance(ctx context.Context, id string, target *store.Document[ledger.Revision]) (wake time.Time, err error) {
-	heard, release := s.listeners.hold(id)
+func (d *Driver) advance(ctx context.Context, id string, target *store.Document[ledger.Revision]) (wake time.Time, err error) {
+	heard, release := d.listeners.hold(id)
 	defer release()
 	select {
 	case heard.turn <- struct{}{}:
@@ -82,8 +103,8 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 	for range ledger.MaxAttempts {
 		var p *pass
 		var source logSource
-		heard.Read(s.Store, stack)
-		undecodable := s.Store.View(func(tx store.ReadTx) {
+		heard.Read(d.Store, stack)
+		undecodable := d.Store.View(func(tx store.ReadTx) {
 			if p = decide(tx, id, target, heard, news, refusals); p != nil {
 				err = claimHosts(p.tx)
 				source = logSourceOf(tx, p.Cause)
@@ -101,7 +122,7 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 			continue
 		}
 		if news.started == nil && p.starting != nil { // the dispatcher is not asked while the store is locked
-			news = s.startNews(p.starting)
+			news = d.startNews(p.starting)
 			continue
 		}
 		if !p.changed {
@@ -110,21 +131,21 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 		if c := p.Cause; p.newCause && c.Task != "" { // now: the rollback may remove the task
 			if logs.Task != c.Task {
 				logs = *c
-				s.readLogs(ctx, &logs, source)
+				d.readLogs(ctx, &logs, source)
 			}
 			c.Logs, c.LogsError = logs.Logs, logs.LogsError
 			c.EarlierError = logs.EarlierError
 		}
-		s.noteLongHolds(p)
+		d.noteLongHolds(p)
 		p.Save(p.tx)
 		var results []error
-		if _, results, err = s.Store.Batch(ctx, []*api.Txn{{Changes: p.tx.Changes}}); err != nil {
+		if _, results, err = d.Store.Batch(ctx, []*api.Txn{{Changes: p.tx.Changes}}); err != nil {
 			return p.wake, err
 		}
 		if err = results[0]; err == nil {
 			return p.wake, nil
 		}
-		if !s.outdated(p.tx.Changes) {
+		if !d.outdated(p.tx.Changes) {
 			refusals = append(refusals, err) // a port was taken or a secret removed since the plan, say
 		}
 	}
@@ -152,8 +173,8 @@ func claimHosts(tx *ledger.Collector) error {
 }
 
 // outdated reports whether an object has another version than the changes expect.
-func (s *server) outdated(changes []*api.Change) (found bool) {
-	s.Store.View(func(tx store.ReadTx) {
+func (d *Driver) outdated(changes []*api.Change) (found bool) {
+	d.Store.View(func(tx store.ReadTx) {
 		found = slices.ContainsFunc(changes, func(c *api.Change) bool {
 			e := c.GetExpect()
 			if svc := tx.Service(e.GetId()); svc != nil {
@@ -171,13 +192,13 @@ type startNews struct {
 	lastSaid map[string]*api.TaskReport // by task
 }
 
-func (s *server) startNews(taskIDs []string) startNews {
+func (d *Driver) startNews(taskIDs []string) startNews {
 	news := startNews{started: map[string]bool{}, lastSaid: map[string]*api.TaskReport{}}
-	if s.control.Observer == nil {
+	if d.observer == nil {
 		return news
 	}
 
-	if o := s.control.Observer(); o != nil {
+	if o := d.observer(); o != nil {
 		for _, id := range taskIDs {
 			report := o.SoftState(id)
 			news.started[id] = api.TaskState(report.GetState()) == api.TaskStarting

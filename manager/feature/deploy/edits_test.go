@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
 
@@ -201,9 +202,8 @@ func TestFateIsReadFromTheHistory(t *testing.T) {
 
 				svc := cl.service("web")
 				cl.store.View(func(tx store.ReadTx) {
-					p := &pass{tx: &ledger.Collector{ReadTx: tx}}
 					left := lineage.DecodeSpec(lineage.RevisionOf(tx, svc, revision).SpecJson)
-					if got := p.fateOf(&ledger.Step{Inherited: true}, svc, left, p.status["web"]); got != c.want {
+					if got := fateOf(tx, &ledger.Step{Inherited: true}, svc, left, servicestatus.Status{}); got != c.want {
 						t.Errorf("got fate %d, want %d", got, c.want)
 					}
 				})

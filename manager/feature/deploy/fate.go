@@ -41,7 +41,7 @@ func (p *pass) specAsLeft(st *ledger.Step, svc *store.Service) *swarm.ServiceSpe
 }
 
 // fateOf compares a service with its specAsLeft.
-func (p *pass) fateOf(st *ledger.Step, svc *store.Service, left *swarm.ServiceSpec, status servicestatus.Status) fate {
+func fateOf(tx store.ReadTx, st *ledger.Step, svc *store.Service, left *swarm.ServiceSpec, status servicestatus.Status) fate {
 	if left == nil {
 		return changedByOthers
 	}
@@ -57,7 +57,7 @@ func (p *pass) fateOf(st *ledger.Step, svc *store.Service, left *swarm.ServiceSp
 	}
 
 	// The status no longer shows a rollback that has paused, or that a later write has followed.
-	if _, onlyRolledBack := editsSince(p.tx, svc, left); onlyRolledBack {
+	if _, onlyRolledBack := editsSince(tx, svc, left); onlyRolledBack {
 		return rolledBackByItself
 	}
 	return changedByOthers

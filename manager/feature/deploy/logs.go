@@ -44,12 +44,12 @@ func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
 }
 
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.
-func (s *server) readLogs(ctx context.Context, c *project.Cause, from logSource) {
+func (d *Driver) readLogs(ctx context.Context, c *project.Cause, from logSource) {
 	if from.addr == "" {
 		return
 	}
 
-	log, err := s.tail(ctx, from, c.Task)
+	log, err := d.tail(ctx, from, c.Task)
 	// A missing container follows from the cause, such as a failed pull, and would be taken for it.
 	hasNoLog := from.notStarted && errdefs.IsNotFound(api.FromGRPC(err))
 	if err != nil && !errors.Is(err, io.EOF) && !hasNoLog {
@@ -68,10 +68,10 @@ func (from logSource) quote(line string) string {
 	return fmt.Sprintf("%.*s", maxLogLine, from.hidden.Text(line))
 }
 
-func (s *server) tail(ctx context.Context, from logSource, task string) (lines []string, _ error) {
+func (d *Driver) tail(ctx context.Context, from logSource, task string) (lines []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, logsTimeout)
 	defer cancel()
-	conn, err := s.DialNode(from.node, from.addr)
+	conn, err := d.DialNode(from.node, from.addr)
 	if err != nil {
 		return nil, err
 	}

@@ -15,12 +15,12 @@ const longHold = 5 * time.Second
 const expiredHold = 30 * time.Second
 
 // noteLongHolds tells the user of a deploy that has just succeeded about such a wait.
-func (s *server) noteLongHolds(p *pass) {
-	if p.State != project.Succeeded || s.control.Observer == nil {
+func (d *Driver) noteLongHolds(p *pass) {
+	if p.State != project.Succeeded || d.observer == nil {
 		return
 	}
 
-	observer := s.control.Observer()
+	observer := d.observer()
 	if observer == nil {
 		return
 	}

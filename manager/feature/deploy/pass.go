@@ -223,7 +223,7 @@ func (p *pass) judgeStep(st *ledger.Step) *failure {
 
 	needsProof := judgeFacts(facts).needsProof && !p.givesUpOn(svc)
 	facts.status = p.observe(st, svc, since, needsProof)
-	facts.fate = p.fateOf(st, svc, want, facts.status)
+	facts.fate = fateOf(p.tx, st, svc, want, facts.status)
 
 	verdict := judgeFacts(facts)
 	st.State = verdict.state

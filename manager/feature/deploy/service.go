@@ -44,7 +44,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 	defer cancel()
 	var v project.ServiceVerdict
 	var logs logSource
-	err = s.follow(wait, func() (wake time.Time, over bool, err error) {
+	err = s.driver.follow(wait, func() (wake time.Time, over bool, err error) {
 		undecodable := s.Store.View(func(tx store.ReadTx) {
 			var svc *store.Service
 			if svc, err = tx.FindService(r.Ref); err == nil {
@@ -57,7 +57,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 	if err != nil && wait.Err() == nil {
 		return project.ServiceVerdict{}, err
 	}
-	s.readLogs(ctx, v.Cause, logs)
+	s.driver.readLogs(ctx, v.Cause, logs)
 	return v, ctx.Err()
 }
 

@@ -204,7 +204,7 @@ func (p *pass) returnOf(st *ledger.Step, was ledger.Service, data revise.Setting
 
 	left := p.specAsLeft(st, have)
 	facts := factsOf(st)
-	facts.fate = p.fateOf(st, have, left, p.status[st.Name])
+	facts.fate = fateOf(p.tx, st, have, left, p.status[st.Name])
 	if !judgeFacts(facts).goesBack {
 		// Whoever has rolled the service back by hand has only been quicker.
 		way.isEditedByOthers = was.Spec == nil || !p.hasReturned(have, was)
