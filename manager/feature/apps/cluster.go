@@ -16,6 +16,7 @@ import (
 	"skein/manager/diagnose"
 	"skein/manager/feature/certificates"
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/metrics"
 	"skein/manager/store"
 )
@@ -57,7 +58,7 @@ func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID st
 	f.try(func() { f.addresses(tx, ofRoutes) }, health.NoReplica, health.PortTaken)
 	f.try(func() {
 		f.latestDeploys = deploy.Latest(tx)
-		f.stuckDeploys = deploy.Stuck(tx, f.latestDeploys, f.now)
+		f.stuckDeploys = drive.Stuck(tx, f.latestDeploys, f.now)
 		f.deploys(f.latestDeploys, judgedServices(tx))
 	}, health.FailedDeploy)
 }

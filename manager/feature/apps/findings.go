@@ -9,7 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/health"
 	"skein/manager/api/project"
-	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 )
@@ -19,7 +19,7 @@ type findings struct {
 	now           time.Time
 	services      map[string]*verdict // by name
 	latestDeploys map[string]project.Deploy
-	stuckDeploys  map[string]deploy.Stall // by stack
+	stuckDeploys  map[string]drive.Stall // by stack
 
 	raised, unsure []health.Condition // beyond those in the verdicts
 	unchecked      []health.Code

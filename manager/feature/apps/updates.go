@@ -9,7 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/health"
-	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/orchestrator"
 	"skein/manager/orchestrator/policy"
 	"skein/manager/servicestatus"
@@ -42,7 +42,7 @@ func (v *verdict) isUpdating() bool {
 }
 
 // update says how far an unfinished update is. It must be the last rule, because it leaves out what other reasons say.
-func (v *verdict) update(tx store.ReadTx, stall deploy.Stall) {
+func (v *verdict) update(tx store.ReadTx, stall drive.Stall) {
 	u := unfinishedUpdate(tx, v.ID, v.now)
 	v.Update = u
 

@@ -15,7 +15,7 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
-	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/lineage"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
@@ -260,7 +260,7 @@ func TestUpdateOfAStuckDeployIsSaidOnce(t *testing.T) {
 
 		for stuckOn, wantsReason := range map[string]bool{"web": false, "db": true} {
 			v := c.newJudge().find(time.Now()).services["web"]
-			c.store.View(func(tx store.ReadTx) { v.update(tx, deploy.Stall{Service: stuckOn}) })
+			c.store.View(func(tx store.ReadTx) { v.update(tx, drive.Stall{Service: stuckOn}) })
 			if v.Update == nil || v.Has(health.Updating) != wantsReason {
 				c.t.Errorf("the deploy is stuck on %s: got %+v", stuckOn, v.Service)
 			}

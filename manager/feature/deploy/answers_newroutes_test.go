@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
@@ -177,7 +178,7 @@ func TestRollbackToASiteThatNeverWorked(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			withProxies(t, 0, func(p *proxies) {
 				first := p.deploy(shop(routedWeb("errors")), project.Failed)
-				if said := fmt.Sprint(first.Events); !strings.Contains(said, noGoodRevision) {
+				if said := fmt.Sprint(first.Events); !strings.Contains(said, drive.NoGoodRevision) {
 					p.Errorf("the first deploy says %s", said)
 				}
 				p.expectNeverWorked(1)

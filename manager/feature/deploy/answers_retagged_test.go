@@ -3,6 +3,8 @@ package deploy
 import (
 	"strings"
 	"testing"
+
+	"skein/manager/feature/deploy/drive"
 )
 
 var frontDigest = "@sha256:" + strings.Repeat("a", 64)
@@ -33,7 +35,7 @@ func TestSameApartFromTagAndLabels(t *testing.T) {
 			before := routedWeb("front:1"+frontDigest, tt.both...)
 			after := routedWeb("front:2"+frontDigest, append(tt.both, tt.next...)...)
 
-			if got := sameApartFromTagAndLabels(&before.Spec, &after.Spec); got != tt.want {
+			if got := drive.SameApartFromTagAndLabels(&before.Spec, &after.Spec); got != tt.want {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
 		})

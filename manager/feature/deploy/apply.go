@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
@@ -296,7 +297,7 @@ func begin(tx store.WriteTx, rec *ledger.Record, webhooks []string, confined boo
 	for _, name := range inherited {
 		rec.Include(name).Inherited = true
 	}
-	noteFailingServices(rec, tx, fallback)
+	drive.NoteFailingServices(rec, tx, fallback)
 	if last != nil && !last.State.Done() {
 		last.End(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + cmp.Or(rec.ClaimedBy, rec.Author)})
 		last.Save(tx)

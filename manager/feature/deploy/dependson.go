@@ -26,10 +26,3 @@ func (p *planner) storeDependsOn(tx store.WriteTx, rec *ledger.Record) {
 	maps.DeleteFunc(graph, func(_ string, names []string) bool { return len(names) == 0 })
 	ledger.PutDependsOn(tx, p.stack, graph)
 }
-
-// returnDependsOn is part of the rollback of a failed deploy.
-func (p *pass) returnDependsOn() {
-	if p.Source != project.FromDocker { // Docker's client sends no depends_on, so it has changed none.
-		ledger.PutDependsOn(p.tx, p.Stack, p.DependedOn)
-	}
-}

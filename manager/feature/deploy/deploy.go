@@ -12,6 +12,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
@@ -21,7 +22,7 @@ import (
 type server struct {
 	feature.Env
 	control control.Config
-	driver  *Driver
+	driver  *drive.Driver
 	// planning admits one plan at a time: each has a copy of the store.
 	planning chan struct{}
 	line     line
@@ -33,12 +34,12 @@ type server struct {
 // New returns the feature. Plans are checked by a control server with the given configuration. Without a source, deploys compare no answers.
 // Only promotions call isAvailable, with the digest of an image.
 func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable func(digest string) bool) feature.Feature {
-	s := &server{Env: env, control: cfg, driver: NewDriver(env, cfg.Observer, source), planning: make(chan struct{}, 1)}
+	s := &server{Env: env, control: cfg, driver: drive.NewDriver(env, cfg.Observer, source), planning: make(chan struct{}, 1)}
 	s.isAvailable = isAvailable
 	f := feature.Feature{
 		Name: "deploys",
 		Lead: func(ctx context.Context) error {
-			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return ledger.Active.Names(tx, "") }, s.driver.drive)
+			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return ledger.Active.Names(tx, "") }, s.driver.Run)
 		},
 		Routes: feature.Routes(
 			endpoint.Bind(endpoint.GetStack, s.getStack),

@@ -2,12 +2,11 @@ package deploy
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
@@ -51,7 +50,7 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= maxName && len(rec.Steps) < project.MaxObjects {
 			st := rec.Include(n.Service)
 			if st.Footing == nil {
-				st.Footing = footingOf(tx, ledger.RealService(tx, n.Service))
+				st.Footing = drive.FootingOf(tx, ledger.RealService(tx, n.Service))
 			}
 			st.Mentions = n.Mentions
 			st.Written = now
@@ -70,40 +69,4 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 		rec.Save(tx)
 		return nil
 	})
-}
-
-// closeSending takes what docker stack deploy has written for the target of the deploy.
-func (p *pass) closeSending() {
-	// The command changes no content. A version that is new since it began is somebody's rotation, and not its to take back.
-	target := ledger.Capture(p.tx, p.Stack).With(ledger.StackSettings{Data: p.Before.Data})
-	for _, st := range p.Steps {
-		logged := st.Action != ""
-		switch svc := p.service(st.Name); {
-		case st.Written.IsZero() || svc == nil:
-		case st.Revision == 0:
-			st.Action = project.Create
-		case svc.Revision > st.Revision:
-			st.Action = project.Update
-			target.Add(p.tx, atRevision(p.tx, svc, st.Revision+1)) // it may have rolled back by itself already
-		}
-		if st.Action != "" && !logged {
-			p.LogStep(st, target.Services[st.Name].ID)
-		}
-	}
-	p.reviseAllSent(target)
-	p.Policies = nil
-	p.warnOfLostVariables(target)
-	p.tx.Add(ledger.Revisions.Put(p.ID, target))
-	p.Sending, p.Progress = time.Time{}, p.now
-	p.wakeAt(p.now)
-}
-
-func atRevision(tx store.ReadTx, svc *store.Service, number uint64) ledger.Service {
-	found := ledger.Service{ID: svc.Id, Spec: svc.Spec}
-	tx.Revisions(svc.Id, func(r *api.Revision) bool {
-		found.Spec, found.Auth = nil, r.RegistryAuth
-		_ = json.Unmarshal(r.SpecJson, &found.Spec) // the store has decoded it before
-		return r.Number > number
-	})
-	return found
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/runtime/reason"
@@ -88,7 +89,7 @@ func TestDeployBesideAFailingService(t *testing.T) {
 				}
 				began := time.Now()
 				d := c.deploy(tc.next, tc.want)
-				if took := time.Since(began); (took >= maxStall) != tc.timesOut {
+				if took := time.Since(began); (took >= drive.MaxStall) != tc.timesOut {
 					c.Errorf("the verdict took %s", took)
 				}
 				c.wantWebImage(tc.web)

@@ -109,11 +109,3 @@ func (p *planner) saidByLastDeploy(tx store.ReadTx) []string {
 	}
 	return ledger.SaidBy(ledger.History(tx, p.stack))
 }
-
-// warnOnce is for what a deploy finds out about the app as it runs, and would find again each time.
-func (p *pass) warnOnce(text string) {
-	earlier := slices.DeleteFunc(slices.Clone(ledger.History(p.tx, p.Stack)), func(rec *ledger.Record) bool { return rec.Revision >= p.Revision })
-	isRoutine := slices.Contains(ledger.SaidBy(earlier), text)
-
-	p.KeepNotices([]project.PlanNotice{{Text: text, Routine: isRoutine}})
-}

@@ -65,13 +65,6 @@ func yieldToProduction(tx store.ReadTx, spec *swarm.ServiceSpec, have *store.Ser
 	}
 }
 
-// wakeService ends the sleep of a step's service. Those that wait for it would take it for ready with no task.
-func (p *pass) wakeService(st *ledger.Step) {
-	if svc := p.service(st.Name); svc != nil && adjusted.Asleep(p.tx, svc) {
-		p.tx.Add(adjusted.Sleepers.Delete(svc.Id))
-	}
-}
-
 // ExpectNone refuses its transaction if a deploy of the stack has begun since.
 func ExpectNone(tx store.ReadTx, name string) *api.Change {
 	return ledger.Stacks.Expect(name, ledger.Stacks.Get(tx, name).Version)

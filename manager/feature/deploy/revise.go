@@ -5,11 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
-	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 )
@@ -72,69 +69,4 @@ func (p *planner) tell(warnings []revise.Warning) {
 			p.Notice(w.Severity, "%s", w.Text)
 		}
 	}
-}
-
-// reviseAllSent revises the services of a docker stack deploy together, in the cluster and in its target. No single request could know
-// whether a later one moves the protection of a volume or a route, or ends it.
-func (p *pass) reviseAllSent(target ledger.Revision) {
-	if len(p.Policies) == 0 && ledger.FormerRoutes(p.tx, p.Stack) == nil {
-		return
-	}
-	p.SettleTransit(p.tx)
-	change := ledger.ChangeOf(p.tx, p.Stack, revise.FromFile, revise.AllSent)
-	change.FormerPolicies = p.Policies
-	for _, svc := range change.InForce {
-		if st := p.Step(svc.Name); st != nil && !st.Written.IsZero() && !ledger.RunsWhenWritten(svc.Spec) {
-			change.Wanted = append(change.Wanted, revise.Wanted{Spec: svc.Spec, Mentions: st.Mentions})
-		}
-	}
-	result := revise.Revise(p.tx, change)
-	p.Warnings = append(p.Warnings, result.Texts()...)
-	p.tx.Add(lineage.WriteLabels(p.tx, result.Services, "deploy "+p.ID)...)
-	for _, revised := range result.Services {
-		svc := target.Services[revised.Spec().Name]
-		sent := svc.Spec
-		svc.Spec = revised.Protect(sent)
-		if ledger.InMaintenance(svc.Spec.Labels) && !ledger.InMaintenance(sent.Labels) { // A command has begun it since.
-			svc.AskedLabels = ledger.WithoutMaintenance(svc.Spec.Labels)
-		}
-		target.Services[svc.Spec.Name] = svc
-	}
-}
-
-// reviseUndone returns what the rollback of a failed deploy writes, by the name of the service. returning has the specs that services
-// return to, and nil for those that are removed.
-func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]revise.Revised {
-	change := ledger.ChangeOf(p.tx, p.Stack, revise.BackToGood, revise.AtOnce)
-	change.Automatic = true
-	for _, name := range ledger.SortedKeys(returning) {
-		want := revise.Wanted{Spec: returning[name]}
-		if want.Spec == nil {
-			change.Removed = append(change.Removed, name)
-			continue
-		}
-		if p.Step(name).Inherited { // The others return to what this deploy has found.
-			want.StackRevision = new(lastBaseline(p.tx, p.Stack))
-		}
-		change.Wanted = append(change.Wanted, want)
-	}
-	result := revise.Revise(p.tx, change)
-	for _, text := range result.Texts() {
-		p.Log("Warning: %s", text)
-	}
-	p.tx.Add(lineage.WriteLabels(p.tx, result.Heirs, "the rollback of deploy "+p.ID)...)
-	byName := map[string]revise.Revised{}
-	for _, revised := range result.Services {
-		byName[revised.Spec().Name] = revised
-	}
-	return byName
-}
-
-func lastBaseline(tx store.ReadTx, stack string) uint64 {
-	for _, rec := range ledger.History(tx, stack) {
-		if rec.IsBaseline() {
-			return rec.Revision
-		}
-	}
-	return 0
 }

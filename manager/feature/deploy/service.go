@@ -12,6 +12,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/drive"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -43,13 +45,13 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 	wait, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	var v project.ServiceVerdict
-	var logs logSource
-	err = s.driver.follow(wait, func() (wake time.Time, over bool, err error) {
+	var logs drive.LogSource
+	err = s.driver.Follow(wait, func() (wake time.Time, over bool, err error) {
 		undecodable := s.Store.View(func(tx store.ReadTx) {
 			var svc *store.Service
 			if svc, err = tx.FindService(r.Ref); err == nil {
 				v, wake = judgeServiceChange(tx, svc, change)
-				logs = logSourceOf(tx, v.Cause)
+				logs = drive.LogSourceOf(tx, v.Cause)
 			}
 		})
 		return wake, v.State.Done() || !r.Query.Has("wait"), cmp.Or(undecodable, err)
@@ -57,7 +59,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 	if err != nil && wait.Err() == nil {
 		return project.ServiceVerdict{}, err
 	}
-	s.driver.readLogs(ctx, v.Cause, logs)
+	s.driver.ReadLogs(ctx, v.Cause, logs)
 	return v, ctx.Err()
 }
 
@@ -103,7 +105,7 @@ func judgeServiceChange(tx store.ReadTx, svc *store.Service, change servicestatu
 		Verdict: verdictOf(outcome.Status), Change: change.Kind,
 		Wanted: outcome.Wanted, Ready: outcome.Ready, Stopping: outcome.Stopping, Unconfirmed: outcome.Unconfirmed,
 	}
-	explainEnd(v.Cause, svc)
+	drive.ExplainEnd(v.Cause, svc)
 
 	switch v.State {
 	case project.Succeeded:
@@ -135,17 +137,9 @@ func verdictOf(s servicestatus.Status) project.Verdict {
 	return project.Verdict{State: project.Running}
 }
 
-// explainEnd adds the rule to the cause of a task that has ended with 0 and was to be restarted, as one that sets something up.
-func explainEnd(c *project.Cause, svc *store.Service) {
-	if c == nil || c.ExitCode == nil || *c.ExitCode != 0 || svc == nil || svc.Job() {
-		return
-	}
-	if p := svc.Spec.TaskTemplate.RestartPolicy; p != nil && p.Condition != "" && p.Condition != swarm.RestartPolicyConditionAny {
-		return
-	}
-	fix := "give it the restart condition none"
-	if project.ReadAsCompose(svc.Spec.Labels) {
-		fix = `give it restart: "no"`
-	}
-	c.Message += ". A service is expected to keep running, and is restarted whenever it exits. If this one is meant to end, " + fix
+// addsReplicas reports whether the last change of a service created it or scaled it up.
+func addsReplicas(svc *store.Service) bool {
+	now, _ := ledger.ReplicasOfSpec(svc.Spec)
+	before, _ := ledger.ReplicasOfSpec(svc.Previous)
+	return svc.Previous == nil || now > before
 }

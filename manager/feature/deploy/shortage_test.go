@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/specdefault"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/runtime/reason"
@@ -93,7 +94,7 @@ func TestDeployIsJudgedForItsOwnShortageOnly(t *testing.T) {
 							lose(c, "n3")
 						}
 						d = c.await(d, tc.want)
-						if timedOut := time.Since(began) >= maxStall; timedOut != tc.timesOut {
+						if timedOut := time.Since(began) >= drive.MaxStall; timedOut != tc.timesOut {
 							c.Errorf("the deploy took %v", time.Since(began))
 						}
 						if web := d.Services[0]; web.Ready != 3 || web.Wanted != 4 || web.Detail == "" {

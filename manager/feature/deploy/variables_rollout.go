@@ -235,42 +235,6 @@ func sentFailureAction(history []*ledger.Record, service string) string {
 	return ""
 }
 
-// returnVariables takes back the change that a failed deploy was to roll out. Otherwise each later deploy would fail of it too.
-func (p *pass) returnVariables() {
-	if p.Source != project.FromEnv {
-		return
-	}
-	doc := appvars.Stacks.Get(p.tx, p.Stack)
-	stored := doc.Value
-	if stored.UndoOf != p.ID {
-		return
-	}
-	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: stored.Undo.Variables, Scopes: stored.Undo.Scopes}
-	stored.Undo, stored.UndoOf = appvars.Set{}, ""
-	p.tx.Add(appvars.Stacks.Expect(p.Stack, doc.Version), appvars.Stacks.Put(p.Stack, stored))
-	p.Log("Returning the variables to their earlier values")
-}
-
-// warnOfLostVariables is for docker stack deploy, which writes the services by itself.
-func (p *pass) warnOfLostVariables(target ledger.Revision) {
-	values := appvars.InForce(p.tx, p.Stack).Values()
-	if len(values) == 0 {
-		return
-	}
-	var lost []string
-	app := ledger.AppOf(p.tx, target, ledger.SourceInForce(p.tx, p.Stack))
-	app.Scopes = appvars.ScopesOf(p.tx, p.Stack)
-	app.Recipients = appvars.InForce(p.tx, p.Stack).Recipients()
-	for _, e := range app.Apply(values, ledger.SortedKeys(values)) {
-		if e.Changed {
-			lost = ledger.WithName(lost, e.Variable)
-		}
-	}
-	if len(lost) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("docker stack deploy has replaced what was set for %.1000s: \"skein deploy\" brings it back", strings.Join(lost, ", ")))
-	}
-}
-
 // withoutRetired leaves a secret as it is if the project has a content that was rotated away, unless the user has asked for that one.
 func (p *planner) withoutRetired(kind string, want swarm.SecretSpec) swarm.SecretSpec {
 	have := p.findData(kind, want.Name)

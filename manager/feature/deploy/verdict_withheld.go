@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
@@ -74,19 +75,9 @@ func noteLostEdit(r *ledger.Record, service, node string, files []file, cure str
 		return
 	}
 
-	st.LostEdit = causef("service %s did not get the edit of %.500s on node %s: %s", service, listPaths(files), node, cure)
+	st.LostEdit = drive.Causef("service %s did not get the edit of %.500s on node %s: %s", service, listPaths(files), node, cure)
 	st.LostEdit.Service = service
 	st.LostEdit.Node = node
-}
-
-// lostEditOf returns the first edit of the deploy that a task has started without, or nil. The warnings name all of them.
-func lostEditOf(r *ledger.Record) *project.Cause {
-	for _, st := range r.Steps {
-		if st.LostEdit != nil {
-			return st.LostEdit
-		}
-	}
-	return nil
 }
 
 // checkoutCure returns further sentences about a file in a bind of the whole project, whose checkout may be that of an earlier release.

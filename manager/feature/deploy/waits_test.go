@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/drive"
 )
 
 func TestAdviceOnAPortWaitsForTheTimeout(t *testing.T) {
@@ -63,7 +64,7 @@ func TestLongestActivity(t *testing.T) {
 		{name: "several", reports: []*api.TaskReport{preparing(3, "later"), preparing(2, "first"), preparing(1, "preparing")}, want: "first"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := longestActivity(tt.reports); got != tt.want {
+			if got := drive.LongestActivity(tt.reports); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})

@@ -1,5 +1,3 @@
-// This file keeps a job that nothing waits for, such as a backfill, from holding up or failing the deploys that do not change it.
-
 package deploy
 
 import (
@@ -54,17 +52,4 @@ func (p *planner) repeatsDeployThatRan(tx store.ReadTx, job string) bool {
 		return deployed.Services[name].Spec == nil || ledger.VersionInStack(deployed.ByNames(name)) != ledger.VersionInStack(p.target.ByNames(name))
 	}
 	return !slices.ContainsFunc(ledger.SortedKeys(p.target.Services), differs)
-}
-
-// leavesJobAlone reports whether a step is that of an unchanged background job that is not done. No rollback writes a job, so the
-// revision needs no proof of it.
-func (p *pass) leavesJobAlone(st *ledger.Step) bool {
-	// Docker's stack deploy writes each job, which runs it again.
-	if st.Action != "" || p.Source == project.FromDocker || !p.target.IsBackgroundJob(st.Name) {
-		return false
-	}
-
-	// A job that is done is judged as any service, so that the record shows its completion: see sawCompletion.
-	job := p.service(st.Name)
-	return job == nil || !servicestatus.Read(p.tx, job, time.Time{}, p.now).Done
 }

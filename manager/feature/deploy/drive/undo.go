@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"cmp"
@@ -15,17 +15,18 @@ import (
 	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/manager/store/decision"
 	"skein/manager/store/revisionnote"
 	"skein/manager/store/versions"
 	"skein/runtime/reason"
 )
 
-const noGoodRevision = "the stack has no good revision yet"
+const NoGoodRevision = "the stack has no good revision yet"
 
 // fail begins the rollback of the stack, or ends the deploy and says why there is none.
 func (p *pass) fail(f failure) {
-	explainEnd(f.cause, p.service(f.cause.Service))
+	ExplainEnd(f.cause, p.service(f.cause.Service))
 	p.Stands = f.stands
 	if f.asBefore != "" {
 		p.keepChanges(f)
@@ -70,7 +71,7 @@ func (p *pass) noRollback(fallback ledger.Revision, cause *project.Cause) string
 	case p.Options.NoRollback:
 		return "it was turned off for this deploy"
 	case len(fallback.Services) == 0:
-		return noGoodRevision
+		return NoGoodRevision
 	case p.Cancelled == "" && decision.Frozen(p.tx, p.service(cause.Service)):
 		// A freeze stops what Skein does by itself. A cancellation is a person's order.
 		return "the cluster or the service is frozen"
@@ -204,7 +205,7 @@ func (p *pass) returnOf(st *ledger.Step, was ledger.Service, data revise.Setting
 
 	left := p.specAsLeft(st, have)
 	facts := factsOf(st)
-	facts.fate = fateOf(p.tx, st, have, left, p.status[st.Name])
+	facts.fate = FateOf(p.tx, st, have, left, p.status[st.Name])
 	if !judgeFacts(facts).goesBack {
 		// Whoever has rolled the service back by hand has only been quicker.
 		way.isEditedByOthers = was.Spec == nil || !p.hasReturned(have, was)
@@ -332,4 +333,57 @@ func (p *pass) undoneSpec(have *store.Service, was, wrote *swarm.ServiceSpec, da
 		maps.Copy(settings, own.Undo(revise.SettingsOf(was), revise.SettingsOf(wrote)))
 	}
 	return revise.Earlier(p.tx, was, settings)
+}
+
+// reviseUndone returns what the rollback of a failed deploy writes, by the name of the service. returning has the specs that services
+// return to, and nil for those that are removed.
+func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]revise.Revised {
+	change := ledger.ChangeOf(p.tx, p.Stack, revise.BackToGood, revise.AtOnce)
+	change.Automatic = true
+	for _, name := range ledger.SortedKeys(returning) {
+		want := revise.Wanted{Spec: returning[name]}
+		if want.Spec == nil {
+			change.Removed = append(change.Removed, name)
+			continue
+		}
+		if p.Step(name).Inherited { // The others return to what this deploy has found.
+			want.StackRevision = new(lastBaseline(p.tx, p.Stack))
+		}
+		change.Wanted = append(change.Wanted, want)
+	}
+	result := revise.Revise(p.tx, change)
+	for _, text := range result.Texts() {
+		p.Log("Warning: %s", text)
+	}
+	p.tx.Add(lineage.WriteLabels(p.tx, result.Heirs, "the rollback of deploy "+p.ID)...)
+	byName := map[string]revise.Revised{}
+	for _, revised := range result.Services {
+		byName[revised.Spec().Name] = revised
+	}
+	return byName
+}
+
+func lastBaseline(tx store.ReadTx, stack string) uint64 {
+	for _, rec := range ledger.History(tx, stack) {
+		if rec.IsBaseline() {
+			return rec.Revision
+		}
+	}
+	return 0
+}
+
+// returnVariables takes back the change that a failed deploy was to roll out. Otherwise each later deploy would fail of it too.
+func (p *pass) returnVariables() {
+	if p.Source != project.FromEnv {
+		return
+	}
+	doc := appvars.Stacks.Get(p.tx, p.Stack)
+	stored := doc.Value
+	if stored.UndoOf != p.ID {
+		return
+	}
+	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: stored.Undo.Variables, Scopes: stored.Undo.Scopes}
+	stored.Undo, stored.UndoOf = appvars.Set{}, ""
+	p.tx.Add(appvars.Stacks.Expect(p.Stack, doc.Version), appvars.Stacks.Put(p.Stack, stored))
+	p.Log("Returning the variables to their earlier values")
 }

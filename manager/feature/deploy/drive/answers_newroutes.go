@@ -1,10 +1,9 @@
 // This file says which routes of a deploy have never worked, and holds its verdict back until they have been tested.
 
-package deploy
+package drive
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/ledger"
-	"skein/manager/store"
 )
 
 // judgeNewRoutes runs when all steps are done, since a post-deploy hook may be what makes the site work. It returns the cause for which the
@@ -111,26 +109,6 @@ func (p *pass) routesToRetest() (all []answers.NewRoutes) {
 		}
 	}
 	return all
-}
-
-// planRouteRetests lets a rollback return to a revision whose routes had failed, since a migration by hand may have cured it.
-func (p *planner) planRouteRetests(context.Context) error {
-	if p.intent != project.IntentRollback {
-		return nil
-	}
-
-	var tested *ledger.Record
-	p.view(func(tx store.ReadTx) { tested = ledger.LastRouteTest(tx, p.stack, p.returnsTo.Revision) })
-	if tested == nil {
-		return nil
-	}
-
-	p.rec.Retests = p.earlier.WithTestedRoutes(tested.NewRoutes.Failing)
-	for _, name := range p.rec.Retests {
-		p.Event(project.Warns, "revision %d had failed, because no route of %s worked. "+
-			"If none works now, this rollback stays in place and exits with 1", tested.Revision, name)
-	}
-	return nil
 }
 
 // admitFailingRoutes keeps anybody from taking a finished rollback for the return of a site that works.

@@ -1,7 +1,7 @@
 // This file keeps a deploy from succeeding beside a version that has never run, although the deploy has not brought it. Its success would
 // make that version the target of later rollbacks.
 
-package deploy
+package drive
 
 import (
 	"slices"

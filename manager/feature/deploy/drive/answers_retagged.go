@@ -1,6 +1,6 @@
 // This file recognizes services that a deploy restarts with the same program, as when CI tags every image with its commit.
 
-package deploy
+package drive
 
 import (
 	"reflect"
@@ -35,16 +35,16 @@ func (p *pass) onlyRetags(name string) bool {
 	})
 
 	for revision := range running {
-		if have := svc.Revs[revision]; have == nil || !sameApartFromTagAndLabels(have, want) {
+		if have := svc.Revs[revision]; have == nil || !SameApartFromTagAndLabels(have, want) {
 			return false
 		}
 	}
 	return len(running) > 0
 }
 
-// sameApartFromTagAndLabels reports whether two specs are known to run the same content with the same settings. Managers know an image
+// SameApartFromTagAndLabels reports whether two specs are known to run the same content with the same settings. Managers know an image
 // only by its digest, so a label inside the image is a difference.
-func sameApartFromTagAndLabels(before, after *swarm.ServiceSpec) bool {
+func SameApartFromTagAndLabels(before, after *swarm.ServiceSpec) bool {
 	was, now := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
 	if was == nil || now == nil {
 		return false

@@ -1,6 +1,6 @@
 // This file finds out who has changed a service since a deploy wrote or found it. Restarts, scaling and rotations are no changes.
 
-package deploy
+package drive
 
 import (
 	"github.com/moby/moby/api/types/swarm"
@@ -14,13 +14,13 @@ import (
 	"skein/manager/store/revisionnote"
 )
 
-// fate is what has become of the task template that a deploy wrote or found.
-type fate int
+// Fate is what has become of the task template that a deploy wrote or found.
+type Fate int
 
 const (
-	stillInForce fate = iota
-	rolledBackByItself
-	changedByOthers
+	StillInForce Fate = iota
+	RolledBackByItself
+	ChangedByOthers
 )
 
 // specAsLeft returns the spec that the deploy has given a service, or else the one that it found. It is nil if the deploy has left no
@@ -40,27 +40,27 @@ func (p *pass) specAsLeft(st *ledger.Step, svc *store.Service) *swarm.ServiceSpe
 	return svc.Spec // The service was made again, or its history no longer has that revision.
 }
 
-// fateOf compares a service with its specAsLeft.
-func fateOf(tx store.ReadTx, st *ledger.Step, svc *store.Service, left *swarm.ServiceSpec, status servicestatus.Status) fate {
+// FateOf compares a service with its specAsLeft.
+func FateOf(tx store.ReadTx, st *ledger.Step, svc *store.Service, left *swarm.ServiceSpec, status servicestatus.Status) Fate {
 	if left == nil {
-		return changedByOthers
+		return ChangedByOthers
 	}
 	sameTemplate := ledger.HasTemplateOf(svc.Spec, left)
 
 	// A deploy that has only found its version is not concerned by a rollback that has returned to it.
 	hasLeftVersion := st.Stake() == ledger.StakeOwn || !sameTemplate || !ledger.RunsTasksOf(svc.Spec, left)
 	if status.Returned != nil && hasLeftVersion {
-		return rolledBackByItself
+		return RolledBackByItself
 	}
 	if sameTemplate {
-		return stillInForce
+		return StillInForce
 	}
 
 	// The status no longer shows a rollback that has paused, or that a later write has followed.
 	if _, onlyRolledBack := editsSince(tx, svc, left); onlyRolledBack {
-		return rolledBackByItself
+		return RolledBackByItself
 	}
-	return changedByOthers
+	return ChangedByOthers
 }
 
 // editsSince returns what people have changed in a service since it had the spec left, the oldest first. ok is false if anything but the

@@ -1,7 +1,7 @@
 // This file keeps what somebody else has edited in a service outside its task template, when the deploy's own changes go back.
 // Package revise then decides about the values that outlast every version, so those are no edits here.
 
-package deploy
+package drive
 
 import (
 	"maps"

@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"bytes"
@@ -16,11 +16,12 @@ import (
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 )
 
 const (
-	// maxStall is how long a deploy without a timeout may make no progress, beyond the delays and periods in its specs.
-	maxStall = 10 * time.Minute
+	// MaxStall is how long a deploy without a timeout may make no progress, beyond the delays and periods in its specs.
+	MaxStall = 10 * time.Minute
 	// startPoll is for the condition service_started, which no change of the store announces.
 	startPoll = 250 * time.Millisecond
 )
@@ -108,7 +109,7 @@ func (f *failure) outweighs(other *failure) bool {
 	return f.rollsBack() && !other.rollsBack()
 }
 
-func causef(format string, args ...any) *project.Cause {
+func Causef(format string, args ...any) *project.Cause {
 	return &project.Cause{Message: fmt.Sprintf(format, args...)}
 }
 
@@ -123,11 +124,11 @@ func (p *pass) run(refusals []error) {
 	}
 	switch {
 	case p.Cancelled != "":
-		f = &failure{cause: causef("cancelled by %s", p.Cancelled)}
+		f = &failure{cause: Causef("cancelled by %s", p.Cancelled)}
 	case f.rollsBack():
 		// No further step starts, because it would only have to be undone.
 	case refusals != nil:
-		f = &failure{cause: causef("%v", refusals[0])}
+		f = &failure{cause: Causef("%v", refusals[0])}
 		refusals = refusals[1:]
 	default:
 		p.startSteps()
@@ -185,7 +186,7 @@ func (p *pass) judge() (worst *failure) {
 
 // failureByOthers is the failure of a step whose service somebody else has changed. A rollback would overwrite their work.
 func failureByOthers(format, service string) *failure {
-	return &failure{cause: causef(format, service), whyNoRollback: "somebody else has changed the stack"}
+	return &failure{cause: Causef(format, service), whyNoRollback: "somebody else has changed the stack"}
 }
 
 // judgeStep updates the state of one step, and returns its failure if it has one.
@@ -223,7 +224,7 @@ func (p *pass) judgeStep(st *ledger.Step) *failure {
 
 	needsProof := judgeFacts(facts).needsProof && !p.givesUpOn(svc)
 	facts.status = p.observe(st, svc, since, needsProof)
-	facts.fate = fateOf(p.tx, st, svc, want, facts.status)
+	facts.fate = FateOf(p.tx, st, svc, want, facts.status)
 
 	verdict := judgeFacts(facts)
 	st.State = verdict.state
@@ -244,7 +245,7 @@ func (p *pass) judgeWaitingStep(st *ledger.Step) *failure {
 		have = svc.Spec
 	}
 	if st.Footing == nil && st.Stake().IsResponsible() {
-		st.Footing = footingOf(p.tx, svc)
+		st.Footing = FootingOf(p.tx, svc)
 	}
 	st.State = project.Waiting
 	if st.Action != "" && !p.StillAsPlanned(st, have) {
@@ -395,7 +396,7 @@ func (p *pass) overdue() *failure {
 	late := p.lateStep(unfinished)
 	late.Detail = p.whyLate(late)
 
-	cause := causef("%s: %s", missed, describeWait(late))
+	cause := Causef("%s: %s", missed, describeWait(late))
 	if killed := p.status[late.Name].KilledAtStart; killed != nil {
 		cause.Message += "; before that, " + killed.Message
 	}
@@ -467,7 +468,7 @@ func (p *pass) deadline(unfinished []*ledger.Step) (deadline time.Time, missed s
 	if !limited {
 		return time.Time{}, "", false
 	}
-	limit := maxStall + pause
+	limit := MaxStall + pause
 	return p.Progress.Add(limit), fmt.Sprint("no progress for ", limit), true
 }
 
@@ -510,4 +511,34 @@ func allowedPause(svc *store.Service) (sum time.Duration) {
 		}
 	}
 	return sum + grace
+}
+
+// warnOnce is for what a deploy finds out about the app as it runs, and would find again each time.
+func (p *pass) warnOnce(text string) {
+	earlier := slices.DeleteFunc(slices.Clone(ledger.History(p.tx, p.Stack)), func(rec *ledger.Record) bool { return rec.Revision >= p.Revision })
+	isRoutine := slices.Contains(ledger.SaidBy(earlier), text)
+
+	p.KeepNotices([]project.PlanNotice{{Text: text, Routine: isRoutine}})
+}
+
+// wakeService ends the sleep of a step's service. Those that wait for it would take it for ready with no task.
+func (p *pass) wakeService(st *ledger.Step) {
+	if svc := p.service(st.Name); svc != nil && adjusted.Asleep(p.tx, svc) {
+		p.tx.Add(adjusted.Sleepers.Delete(svc.Id))
+	}
+}
+
+// ExplainEnd adds the rule to the cause of a task that has ended with 0 and was to be restarted, as one that sets something up.
+func ExplainEnd(c *project.Cause, svc *store.Service) {
+	if c == nil || c.ExitCode == nil || *c.ExitCode != 0 || svc == nil || svc.Job() {
+		return
+	}
+	if p := svc.Spec.TaskTemplate.RestartPolicy; p != nil && p.Condition != "" && p.Condition != swarm.RestartPolicyConditionAny {
+		return
+	}
+	fix := "give it the restart condition none"
+	if project.ReadAsCompose(svc.Spec.Labels) {
+		fix = `give it restart: "no"`
+	}
+	c.Message += ". A service is expected to keep running, and is restarted whenever it exits. If this one is meant to end, " + fix
 }

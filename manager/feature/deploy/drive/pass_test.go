@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"cmp"
@@ -61,7 +61,7 @@ func TestWhenADependentServiceMayStart(t *testing.T) {
 }
 
 func TestWhenADeployIsOverdue(t *testing.T) {
-	const long = maxStall + time.Second
+	const long = MaxStall + time.Second
 	for name, c := range map[string]struct {
 		state           project.State // of the deploy and its only step; Running if empty
 		options         project.Options
@@ -106,5 +106,28 @@ func inEmptyPass(t *testing.T, test func(*pass)) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestWhenADeployIsStuck(t *testing.T) {
+	for name, c := range map[string]struct {
+		idle          time.Duration
+		state         project.State
+		patient, want bool
+	}{
+		"just begun":         {idle: time.Minute, state: project.Running},
+		"no progress":        {idle: stuckAfter, state: project.Running, want: true},
+		"waits for its turn": {idle: stuckAfter, state: project.Waiting, want: true},
+		"a job or a canary":  {idle: time.Hour, state: project.Running, patient: true},
+		"nothing left to do": {idle: time.Hour, state: project.Succeeded},
+	} {
+		inEmptyPass(t, func(p *pass) {
+			p.State = project.Running
+			p.Progress = p.now.Add(-c.idle)
+			p.Steps = []*ledger.Step{{Progress: project.Progress{Name: "web", State: c.state}, Patient: c.patient}}
+			if got := p.whyStuck(); (got != "") != c.want {
+				t.Errorf("%s: %q", name, got)
+			}
+		})
 	}
 }

@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"context"
@@ -24,27 +24,27 @@ const (
 	logsTimeout   = 5 * time.Second // a rollback waits for it
 )
 
-// logSource is the node that has the logs of a task, and the values to hide in them.
-type logSource struct {
+// LogSource is the node that has the logs of a task, and the values to hide in them.
+type LogSource struct {
 	node, addr string // "": there are none
 	hidden     *redact.Values
 	notStarted bool // the task has never run, so it may have no container
 }
 
-// logSourceOf needs the view in which the cause was found: in a later one its task may be gone.
-func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
+// LogSourceOf needs the view in which the cause was found: in a later one its task may be gone.
+func LogSourceOf(tx store.ReadTx, c *project.Cause) LogSource {
 	if c == nil {
-		return logSource{}
+		return LogSource{}
 	}
 	t := tx.Task(c.Task)
 	if t == nil || t.State == api.TaskRejected {
-		return logSource{}
+		return LogSource{}
 	}
-	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialInLogs(tx, tx.Service(t.ServiceID)), t.Started == 0}
+	return LogSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialInLogs(tx, tx.Service(t.ServiceID)), t.Started == 0}
 }
 
-// readLogs adds the last lines of its task to a cause, or why they cannot be had.
-func (d *Driver) readLogs(ctx context.Context, c *project.Cause, from logSource) {
+// ReadLogs adds the last lines of its task to a cause, or why they cannot be had.
+func (d *Driver) ReadLogs(ctx context.Context, c *project.Cause, from LogSource) {
 	if from.addr == "" {
 		return
 	}
@@ -64,11 +64,11 @@ func (d *Driver) readLogs(ctx context.Context, c *project.Cause, from logSource)
 }
 
 // quote hides credentials first, and cuts the line afterwards, since half a credential would not be recognized.
-func (from logSource) quote(line string) string {
+func (from LogSource) quote(line string) string {
 	return fmt.Sprintf("%.*s", maxLogLine, from.hidden.Text(line))
 }
 
-func (d *Driver) tail(ctx context.Context, from logSource, task string) (lines []string, _ error) {
+func (d *Driver) tail(ctx context.Context, from LogSource, task string) (lines []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, logsTimeout)
 	defer cancel()
 	conn, err := d.DialNode(from.node, from.addr)

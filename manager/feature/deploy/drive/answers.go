@@ -1,6 +1,6 @@
 // This file holds a deploy's verdict back until package answers has judged its site.
 
-package deploy
+package drive
 
 import (
 	"cmp"

@@ -1,13 +1,11 @@
 // This file keeps a deploy from being rolled back for a service that was failing before it began. The rollback would not cure that
 // service, and would take back what the deploy has done for the others.
 
-package deploy
+package drive
 
 import (
-	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -17,29 +15,14 @@ import (
 	"skein/manager/store"
 )
 
-// noteFailingServices records, as a deploy begins, which of its services are failing.
-func noteFailingServices(r *ledger.Record, tx store.ReadTx, fallback ledger.Revision) {
+// NoteFailingServices records, as a deploy begins, which of its services are failing.
+func NoteFailingServices(r *ledger.Record, tx store.ReadTx, fallback ledger.Revision) {
 	for _, st := range r.Steps {
 		if svc := ledger.RealService(tx, st.Name); ledger.FailsInFallback(tx, svc, fallback, r.Started) {
-			st.Footing = footingOf(tx, svc)
+			st.Footing = FootingOf(tx, svc)
 			st.Footing.Failing = true
 		}
 	}
-}
-
-// warnOfFailingServices has to run before the plan changes its copy of the cluster.
-func (p *planner) warnOfFailingServices(context.Context) error {
-	p.view(func(tx store.ReadTx) {
-		fallback, _ := p.rec.ChooseFallback(tx, p.before, p.Checked != "")
-		for _, name := range ledger.SortedKeys(p.before.Services) {
-			stays := slices.ContainsFunc(p.Services, func(s project.Service) bool { return s.Spec.Name == name })
-			if stays && ledger.FailsInFallback(tx, ledger.RealService(tx, name), fallback, time.Now()) {
-				p.Event(project.Warns, `service %s is already failing. If it still fails, this deploy ends as failed, `+
-					`but is not rolled back for it. See "skein why %[1]s"`, name)
-			}
-		}
-	})
-	return nil
 }
 
 // failsAsBefore reports whether the step has failed, as its service did before the deploy.

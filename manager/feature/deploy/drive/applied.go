@@ -1,11 +1,12 @@
 // This file ends a deploy whose steps have all succeeded.
 
-package deploy
+package drive
 
 import (
 	"cmp"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 // finish gives the verdict on a deploy that has nothing left to wait for.
@@ -46,7 +47,17 @@ func (p *pass) failureAfterApplying(shortfall *project.Cause) failure {
 	case p.Source == project.FromRollback:
 		why = "a rollback by hand is not undone for that"
 	case len(p.fallback().Services) == 0:
-		why = noGoodRevision
+		why = NoGoodRevision
 	}
 	return failure{cause: &cause, whyNoRollback: why, stands: true}
+}
+
+// lostEditOf returns the first edit of the deploy that a task has started without, or nil. The warnings name all of them.
+func lostEditOf(r *ledger.Record) *project.Cause {
+	for _, st := range r.Steps {
+		if st.LostEdit != nil {
+			return st.LostEdit
+		}
+	}
+	return nil
 }

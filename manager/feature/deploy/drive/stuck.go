@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 )
 
 // stuckAfter is how long a deploy may make no progress before "skein status" says so. It leaves time for an ordinary pull and a first
-// health check. Only maxStall or the user's timeout ends the deploy.
+// health check. Only MaxStall or the user's timeout ends the deploy.
 const stuckAfter = 2 * time.Minute
 
 // Stall is what a deploy waits for that has stopped making progress.

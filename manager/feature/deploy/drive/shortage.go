@@ -1,7 +1,7 @@
 // This file decides whether a deploy is to blame for the tasks that a service lacks. It is not if they had no node before it began, or
 // lost their node since. It is if it asks for larger tasks, or more of them, than the cluster has room for.
 
-package deploy
+package drive
 
 import (
 	"slices"
@@ -15,8 +15,8 @@ import (
 	"skein/manager/store"
 )
 
-// footingOf returns how a service stands now. svc is nil if it does not exist yet.
-func footingOf(tx store.ReadTx, svc *store.Service) *ledger.Footing {
+// FootingOf returns how a service stands now. svc is nil if it does not exist yet.
+func FootingOf(tx store.ReadTx, svc *store.Service) *ledger.Footing {
 	f := &ledger.Footing{Nodes: countUsableNodes(tx)}
 	if svc == nil {
 		return f
@@ -84,11 +84,4 @@ func awaitedSlots(s servicestatus.Status, dependent *ledger.Step) int {
 		return max(1, s.Wanted-s.Excused)
 	}
 	return s.Wanted - s.Excused
-}
-
-// addsReplicas reports whether the last change of a service created it or scaled it up.
-func addsReplicas(svc *store.Service) bool {
-	now, _ := ledger.ReplicasOfSpec(svc.Spec)
-	before, _ := ledger.ReplicasOfSpec(svc.Previous)
-	return svc.Previous == nil || now > before
 }

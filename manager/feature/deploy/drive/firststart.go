@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 )
 
 // firstStartPause is how long a new service, which may be nil, may make no progress because its failed health checks do not count.
-// Only nodes know the check of an image, which therefore has to make do with maxStall.
+// Only nodes know the check of an image, which therefore has to make do with MaxStall.
 func firstStartPause(tx store.ReadTx, svc *store.Service) time.Duration {
 	if svc == nil || svc.Spec.TaskTemplate.ContainerSpec == nil {
 		return 0

@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"cmp"
@@ -16,7 +16,7 @@ type stepFacts struct {
 	stake         ledger.Stake
 	wasFailing    bool
 	failureAction swarm.FailureAction // as the user has declared it; empty if they have not
-	fate          fate
+	fate          Fate
 	status        servicestatus.Status
 }
 
@@ -35,17 +35,17 @@ func judgeFacts(f stepFacts) stepVerdict {
 	verdict := stepVerdict{
 		state:      project.Failed,
 		needsProof: f.stake != ledger.StakeNone,
-		goesBack:   f.stake.IsResponsible() && f.fate != changedByOthers,
+		goesBack:   f.stake.IsResponsible() && f.fate != ChangedByOthers,
 	}
 
 	cause := f.status.Failure
-	if f.fate == rolledBackByItself {
+	if f.fate == RolledBackByItself {
 		cause = cmp.Or(f.status.Returned, cause, &project.Cause{Service: f.service, Message: "service " + f.service + " has rolled back by itself"})
 	}
-	ownVersionWentBack := f.stake == ledger.StakeOwn && f.fate == rolledBackByItself
+	ownVersionWentBack := f.stake == ledger.StakeOwn && f.fate == RolledBackByItself
 
 	switch {
-	case f.fate == changedByOthers && f.stake != ledger.StakeNone:
+	case f.fate == ChangedByOthers && f.stake != ledger.StakeNone:
 		verdict.failure = failureByOthers("service %s was changed during the deploy", f.service)
 	case cause == nil && f.status.Done:
 		verdict.state = project.Succeeded

@@ -1,4 +1,4 @@
-package deploy
+package drive
 
 import (
 	"bytes"
@@ -43,12 +43,12 @@ func (d *Driver) Begin(ctx context.Context, id string) error {
 	return err
 }
 
-// drive takes a deploy to its verdict.
-func (d *Driver) drive(ctx context.Context, id string) error {
+// Run takes a deploy to its verdict.
+func (d *Driver) Run(ctx context.Context, id string) error {
 	var target store.Document[ledger.Revision]
 	_, release := d.listeners.hold(id) // what it has heard must last from pass to pass
 	defer release()
-	return d.follow(ctx, func() (time.Time, bool, error) {
+	return d.Follow(ctx, func() (time.Time, bool, error) {
 		wake, err := d.advance(ctx, id, &target)
 		var over bool
 		undecodable := d.Store.View(func(tx store.ReadTx) { over = ledger.Active.Get(tx, id).Version == 0 })
@@ -56,8 +56,8 @@ func (d *Driver) drive(ctx context.Context, id string) error {
 	})
 }
 
-// follow calls look after changes of the store and at the time that it returns, until it reports the end.
-func (d *Driver) follow(ctx context.Context, look func() (wake time.Time, over bool, _ error)) error {
+// Follow calls look after changes of the store and at the time that it returns, until it reports the end.
+func (d *Driver) Follow(ctx context.Context, look func() (wake time.Time, over bool, _ error)) error {
 	w := d.Store.Watch(store.KindService, store.KindTask, store.KindNode, store.KindDocument)
 	defer w.Close()
 	for ctx.Err() == nil {
@@ -102,12 +102,12 @@ func (d *Driver) advance(ctx context.Context, id string, target *store.Document[
 	var news startNews
 	for range ledger.MaxAttempts {
 		var p *pass
-		var source logSource
+		var source LogSource
 		heard.Read(d.Store, stack)
 		undecodable := d.Store.View(func(tx store.ReadTx) {
 			if p = decide(tx, id, target, heard, news, refusals); p != nil {
 				err = claimHosts(p.tx)
-				source = logSourceOf(tx, p.Cause)
+				source = LogSourceOf(tx, p.Cause)
 			}
 		})
 		if p == nil || undecodable != nil {
@@ -131,7 +131,7 @@ func (d *Driver) advance(ctx context.Context, id string, target *store.Document[
 		if c := p.Cause; p.newCause && c.Task != "" { // now: the rollback may remove the task
 			if logs.Task != c.Task {
 				logs = *c
-				d.readLogs(ctx, &logs, source)
+				d.ReadLogs(ctx, &logs, source)
 			}
 			c.Logs, c.LogsError = logs.Logs, logs.LogsError
 			c.EarlierError = logs.EarlierError
