@@ -19,8 +19,8 @@ const (
 	IntentOneService
 )
 
-// Intent returns that of a client which sends the project.
-func (p Project) Intent() Intent {
+// IntentOf returns that of a client which sends a project.
+func IntentOf(p Project) Intent {
 	if p.RunJobs {
 		return IntentStackDeploy
 	}

@@ -19,7 +19,6 @@ import (
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
 	"skein/manager/store"
-	"skein/manager/store/appvars"
 	"skein/manager/store/stopstate"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -37,7 +36,7 @@ func (s *server) planProject(ctx context.Context, r feature.Request, p project.P
 	if err != nil {
 		return project.Plan{}, err
 	}
-	return s.showPlan(ctx, r, req)
+	return s.plans.Show(ctx, r, req)
 }
 
 func (s *server) applyProject(ctx context.Context, r feature.Request, p project.Project) (project.Deploy, error) {
@@ -48,37 +47,8 @@ func (s *server) applyProject(ctx context.Context, r feature.Request, p project.
 	return s.apply(ctx, req)
 }
 
-func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) (project.Plan, error) {
-	if req.review.BeforeBuilds {
-		return s.planBeforeBuilds(ctx, req)
-	}
-
-	p, err := s.plan(ctx, req)
-	if err != nil {
-		return project.Plan{}, s.hideInRefusal(req, err)
-	}
-	s.shown.remember(p.plan.Digest, p.room)
-
-	forAuthor, err := s.noticesForAuthor(ctx, p)
-	if err != nil {
-		return project.Plan{}, err
-	}
-	p.plan.Notices = append(p.plan.Notices, forAuthor...)
-	p.rankNotices()
-
-	if err := s.expectStopFirst(ctx, p); err != nil {
-		return project.Plan{}, err
-	}
-	s.warnOfMemory(ctx, p)
-	files := p.files()
-	p.view(func(tx store.ReadTx) {
-		summarize(p.plan.Changes, p.before, p.target, files, valuesToHide(r, req.confidentialInSpecs(tx)))
-	})
-	return p.plan, nil
-}
-
 func newRequest(r feature.Request, p project.Project) (*request, error) {
-	req := &request{Project: p, intent: p.Intent(), stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r), verified: r.Query[project.QueryVerified]}
+	req := &request{Project: p, intent: project.IntentOf(p), stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r), verified: r.Query[project.QueryVerified]}
 	if err := checkOptions(r.Ref, req.Options); err != nil {
 		return nil, err
 	}
@@ -195,67 +165,26 @@ func withKey(tx store.ReadTx, name, key string) *ledger.Record {
 	return nil
 }
 
-// start stores a deploy. It also returns the notices that the record must not have: see noticesForAuthor.
+// start stores a deploy. It also returns the notices that the record must not have.
 func (s *server) start(ctx context.Context, req *request) (rec *ledger.Record, forAuthor []project.PlanNotice, _ error) {
-	if req.review.BeforeBuilds {
-		return nil, nil, errkind.Invalid("a review with BeforeBuilds is only for a plan")
+	planned, err := s.plans.Make(ctx, req)
+	if err != nil {
+		return nil, nil, err
 	}
 
-	p, err := s.plan(ctx, req)
-	if err != nil {
-		return nil, nil, s.hideInRefusal(req, err)
-	}
-	if p.unsearched != nil {
-		return nil, nil, p.unsearched
-	}
-	if forAuthor, err = s.noticesForAuthor(ctx, p); err != nil {
-		return nil, nil, err
-	}
-	if err := (project.Plan{Notices: slices.Concat(p.plan.Notices, forAuthor)}).Refusal(); err != nil {
-		return nil, nil, err
-	}
-	if req.Plan != "" && req.Plan != p.plan.Digest {
-		return nil, nil, errChanged(req.stack)
-	}
 	if req.intent != project.IntentRollback {
 		ctx = store.AddingLoad(ctx)
 	}
-	err = s.update(ctx, func(tx store.WriteTx) error {
-		if ledger.Digest(ledger.Capture(tx, req.stack)) != ledger.Digest(p.before) {
-			return errChanged(req.stack)
+	err = s.update(ctx, func(tx store.WriteTx) (err error) {
+		if rec, err = planned.NewRecord(tx); err != nil {
+			return err
 		}
-		rec = ledger.Clone(p.rec)
-		rec.KeepNotices(p.plan.Notices)
-		if s.shown.hasWarnedOfMemory(p.plan.Digest) {
-			rec.RoutineNotices = append(rec.RoutineNotices, memoryMayRunShort)
-		}
-		rec.Commit = p.commit(tx)
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
 		}
-		if len(p.risks) > 0 { // The gate has let them pass.
-			rec.Log("Allowed: %.2000s", p.confidential(tx).Message(strings.Join(p.namesAtStake(), ", ")))
-		}
-		if req.intent == project.IntentVariables && p.plan.Rollout != "" { // A change of variables shows no plan.
-			rec.LogRoutine("Rollout: %.2000s", p.plan.Rollout)
-		}
-		if rec.JudgesSite() {
-			for _, id := range p.target.ServiceIDs() {
-				answers.HandOver(tx, id)
-			}
-		}
-		p.dropUnwantedPlaceholders(tx)
-		p.storeDependsOn(tx, rec)
-		if err := p.namePromotedImages(tx); err != nil {
-			return err
-		}
-		tx.Add(p.prepare...)
-		tx.Add(ledger.Revisions.Put(rec.ID, p.target))
-		rec.Save(tx)
-		appvars.Remember(tx, p.stack, p.confidential(tx))
-		return p.storeSource(tx, rec)
+		return planned.Store(tx, rec)
 	})
-	return rec, forAuthor, err
+	return rec, planned.ForAuthor, err
 }
 
 // admit refuses a deploy of a stack that is stopped, locked or busy.

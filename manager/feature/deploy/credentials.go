@@ -34,7 +34,7 @@ func (p *planner) confidential(tx store.ReadTx) *redact.Values {
 func (r *request) confidentialInSpecs(tx store.ReadTx) *redact.Values {
 	var changing map[string]string
 	if r.intent == project.IntentVariables {
-		changing = r.change.Set
+		changing = r.change.set
 	}
 	return r.addOwnValues(tx, appvars.ConfidentialInSpecs(tx, r.stack, r.Source, changing))
 }
@@ -47,7 +47,7 @@ func (r *request) addOwnValues(tx store.ReadTx, values *redact.Values) *redact.V
 		values.AddVariables(r.Source.Shadowed)
 	}
 	if r.intent == project.IntentVariables {
-		values.AddVariables(r.change.Set)
+		values.AddVariables(r.change.set)
 	}
 	for _, s := range r.Services {
 		values.AddVariables(ofEnvFiles.ValuesIn(&s.Spec))
@@ -60,9 +60,9 @@ func (r *request) addOwnValues(tx store.ReadTx, values *redact.Values) *redact.V
 	return values
 }
 
-func (s *server) hideInRefusal(req *request, refusal error) error {
+func (m *Maker) hideInRefusal(req *request, refusal error) error {
 	var values *redact.Values
-	if err := s.Store.View(func(tx store.ReadTx) { values = req.confidential(tx) }); err != nil {
+	if err := m.Store.View(func(tx store.ReadTx) { values = req.confidential(tx) }); err != nil {
 		return err
 	}
 	return values.Error(refusal)

@@ -22,20 +22,15 @@ import (
 type server struct {
 	feature.Env
 	control control.Config
+	plans   *Maker
 	driver  *drive.Driver
-	// planning admits one plan at a time: each has a copy of the store.
-	planning chan struct{}
-	line     line
-	shown    shownPlans
-	// isAvailable reports whether a node has the image with a digest.
-	isAvailable func(digest string) bool
+	line    line
 }
 
 // New returns the feature. Plans are checked by a control server with the given configuration. Without a source, deploys compare no answers.
 // Only promotions call isAvailable, with the digest of an image.
 func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable func(digest string) bool) feature.Feature {
-	s := &server{Env: env, control: cfg, driver: drive.NewDriver(env, cfg.Observer, source), planning: make(chan struct{}, 1)}
-	s.isAvailable = isAvailable
+	s := &server{Env: env, control: cfg, driver: drive.NewDriver(env, cfg.Observer, source), plans: NewMaker(env, cfg, isAvailable)}
 	f := feature.Feature{
 		Name: "deploys",
 		Lead: func(ctx context.Context) error {

@@ -39,12 +39,12 @@ type nodeChange struct {
 }
 
 func (s *server) planNodeChange(ctx context.Context, ref string, change nodeChange) (project.Plan, error) {
-	select {
-	case s.planning <- struct{}{}:
-		defer func() { <-s.planning }()
-	case <-ctx.Done():
-		return project.Plan{}, ctx.Err()
+	release, err := s.plans.TakeTurn(ctx)
+	if err != nil {
+		return project.Plan{}, err
 	}
+	defer release()
+
 	cluster, err := forecast.Copy(s.Store, time.Now())
 	if err != nil {
 		return project.Plan{}, err

@@ -83,7 +83,7 @@ func TestRollbackUndoesNobodyElsesEdit(t *testing.T) {
 					cl.wantImageOf("web", c.image)
 					cl.wantImageOf("other", "v1")
 					spec := cl.service("web").Spec
-					hasEdit := spec.Labels["note"] == "mine" && len(ports(spec)) == 1
+					hasEdit := spec.Labels["note"] == "mine" && len(ledger.PublishedPorts(spec)) == 1
 					if hasEdit != (c.says == kept) || c.image == "v1" && spec.Labels["release"] != "" {
 						t.Errorf("the service has the spec %s", ledger.Encode(spec))
 					}

@@ -36,12 +36,12 @@ func (p *planner) remark(remark func(*review.Change, review.Reader)) func(contex
 
 // noticesForAuthor completes a plan with the gate's verdict, and with what it means for other stacks. These notices depend on who asks.
 // So they are part of the response, and never of the deploy's record, which other users and webhooks get.
-func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []project.PlanNotice, _ error) {
+func (m *Maker) noticesForAuthor(ctx context.Context, p *planner) (notices []project.PlanNotice, _ error) {
 	if p.intent.EditsRunningSpecs() {
 		return nil, nil
 	}
 
-	uncounted, err := s.gatherBackupFacts(ctx, p)
+	uncounted, err := m.gatherBackupFacts(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 		notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, AboutData: true})
 	}
 
-	if err := s.gatherPathFacts(ctx, p); err != nil {
+	if err := m.gatherPathFacts(ctx, p); err != nil {
 		return nil, err
 	}
 
@@ -63,12 +63,12 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 }
 
 // planBeforeBuilds returns only those refusals of binds that no placement would avoid. The services need no images for that.
-func (s *server) planBeforeBuilds(ctx context.Context, req *request) (project.Plan, error) {
-	p, err := s.plan(ctx, req)
+func (m *Maker) planBeforeBuilds(ctx context.Context, req *request) (project.Plan, error) {
+	p, err := m.plan(ctx, req)
 	if err != nil {
-		return project.Plan{}, s.hideInRefusal(req, err)
+		return project.Plan{}, m.hideInRefusal(req, err)
 	}
-	if err := s.gatherPathFacts(ctx, p); err != nil {
+	if err := m.gatherPathFacts(ctx, p); err != nil {
 		return project.Plan{}, err
 	}
 

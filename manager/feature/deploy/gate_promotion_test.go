@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"skein/manager/api/project"
+	"skein/manager/control"
+	"skein/manager/feature"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 )
@@ -98,16 +100,13 @@ func TestAPromotionWithoutChangesAfterAFailedDeploy(t *testing.T) {
 				c.deploy(version("v1", "a"), project.Succeeded)
 				c.deploy(version("crash", "b"), project.RolledBack)
 
-				s := server{planning: make(chan struct{}, 1)}
-				s.Store = c.store
+				plans := NewMaker(feature.Env{Store: c.store}, control.Config{}, nil)
 				promotion := project.Project{Promotion: &project.Promotion{From: "shop.1"}, Source: &project.Source{}}
-				p, err := s.plan(c.Context(), &request{stack: "live", Project: promotion, review: test.review})
-				c.must(nil, err)
-				notices, err := s.noticesForAuthor(c.Context(), p)
+				p, err := plans.Show(c.Context(), feature.Request{}, &request{stack: "live", Project: promotion, review: test.review})
 				c.must(nil, err)
 
-				if got := atStake(project.Plan{Notices: notices}); got != test.want || len(p.plan.Changes) > 0 {
-					c.Errorf("at stake: %q with %d changes, want %q with none", got, len(p.plan.Changes), test.want)
+				if got := atStake(p); got != test.want || len(p.Changes) > 0 {
+					c.Errorf("at stake: %q with %d changes, want %q with none", got, len(p.Changes), test.want)
 				}
 			})
 		})

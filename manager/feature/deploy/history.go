@@ -100,7 +100,7 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 	req.claimedBy = ClaimOf(r)
 	req.Message = cmp.Or(req.Message, fmt.Sprint("rollback to revision ", body.To))
 	if r.Query.Has("plan") {
-		return s.showPlan(ctx, r, req)
+		return s.plans.Show(ctx, r, req)
 	}
 	return s.apply(ctx, req)
 }

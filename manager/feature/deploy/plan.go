@@ -50,7 +50,7 @@ type request struct {
 
 	claimedBy string             // see project.ClaimHeader
 	returnsTo ledger.ReturnPoint // of a rollback
-	change    *variableChange    // that the deploy rolls out
+	change    *variablesEdit     // that the deploy rolls out
 }
 
 // planner makes one plan, on a copy of the cluster.
@@ -114,40 +114,40 @@ type alone struct{ control.Managers }
 func (alone) Linearize(context.Context) error { return nil }
 
 // plan changes nothing. Its error is what the cluster would refuse.
-func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
-	p, err := s.planOnCopy(ctx, req)
+func (m *Maker) plan(ctx context.Context, req *request) (*planner, error) {
+	p, err := m.planOnCopy(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.searchPackedFiles(ctx, p); err != nil {
+	if err := m.searchPackedFiles(ctx, p); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
 
 // planOnCopy is the part of plan that runs for one request at a time.
-func (s *server) planOnCopy(ctx context.Context, req *request) (*planner, error) {
+func (m *Maker) planOnCopy(ctx context.Context, req *request) (*planner, error) {
 	var stopped error
-	undecodable := s.Store.View(func(tx store.ReadTx) { stopped = stopstate.Refuse(tx, req.stack) })
+	undecodable := m.Store.View(func(tx store.ReadTx) { stopped = stopstate.Refuse(tx, req.stack) })
 	if err := cmp.Or(undecodable, stopped); err != nil {
 		return nil, err
 	}
 
-	room := s.roomFor(ctx, req)
-	select {
-	case s.planning <- struct{}{}:
-		defer func() { <-s.planning }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	room := m.roomFor(ctx, req)
+	release, err := m.TakeTurn(ctx)
+	if err != nil {
+		return nil, err
 	}
-	cluster, err := forecast.Copy(s.Store, time.Now())
+	defer release()
+
+	cluster, err := forecast.Copy(m.Store, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	cluster.Placement.Assume(room)
 	p := &planner{request: req, room: room, cluster: cluster, writes: &recorder{Store: cluster.Store}, fields: map[string][]project.Field{}}
-	p.isAvailable = s.isAvailable
-	cfg := s.control
+	p.isAvailable = m.isAvailable
+	cfg := m.control
 	cfg.Headroom = nil // The plan has one warning for all services.
 	cfg.CallerChecksServers = true
 	cfg.Store, cfg.Managers, cfg.Logger = p.writes, alone{cfg.Managers}, slog.New(slog.DiscardHandler)

@@ -66,14 +66,14 @@ func (p *planner) noteFailover(context.Context) error {
 
 // gatherBackupFacts finds the backups that new settings would delete or never make. It asks targets, so it runs outside the turn of
 // plans. It returns a warning for each target that does not answer.
-func (s *server) gatherBackupFacts(ctx context.Context, p *planner) (uncounted []string, _ error) {
+func (m *Maker) gatherBackupFacts(ctx context.Context, p *planner) (uncounted []string, _ error) {
 	if !p.isGated() || len(p.plan.Changes) == 0 {
 		return nil, nil
 	}
 
 	var risks []project.Risk
 	var lowered []backups.LowerKeep
-	err := s.Store.View(func(before store.ReadTx) {
+	err := m.Store.View(func(before store.ReadTx) {
 		p.view(func(after store.ReadTx) {
 			risks = backups.SettingRisks(before, after, p.stack, time.Now())
 			lowered = backups.LowerKeeps(before, after, p.stack)
@@ -83,7 +83,7 @@ func (s *server) gatherBackupFacts(ctx context.Context, p *planner) (uncounted [
 		return nil, err
 	}
 
-	deletions, uncounted, err := backups.CountDeletions(ctx, s.Env, lowered)
+	deletions, uncounted, err := backups.CountDeletions(ctx, m.Env, lowered)
 	p.facts.OfBackups = slices.Concat(risks, deletions)
 	return uncounted, err
 }

@@ -66,12 +66,12 @@ func (s *shownPlans) hasWarnedOfMemory(digest string) bool {
 }
 
 // roomFor returns the measurements by which a request is planned.
-func (s *server) roomFor(ctx context.Context, req *request) placement.Room {
-	if room, isApproved := s.shown.roomOf(req.Plan); isApproved {
+func (m *Maker) roomFor(ctx context.Context, req *request) placement.Room {
+	if room, isApproved := m.shown.roomOf(req.Plan); isApproved {
 		return room
 	}
-	s.Headroom.Refresh(ctx)
-	return s.Headroom.Room()
+	m.Headroom.Refresh(ctx)
+	return m.Headroom.Room()
 }
 
 // noteGrowth records where a service gains and loses tasks. Only one that has tasks can be measured.
@@ -129,8 +129,8 @@ func (p *planner) overlaps(tx store.ReadTx, svc *store.Service, replaced map[str
 
 // expectStopFirst says which services will stop first for lack of memory. The forecast takes every node to have room, because the digest
 // must not change with a measurement. So this is only for plans that are shown.
-func (s *server) expectStopFirst(ctx context.Context, p *planner) error {
-	withoutRoom := s.Headroom.WithoutRoom(ctx, p.growth)
+func (m *Maker) expectStopFirst(ctx context.Context, p *planner) error {
+	withoutRoom := m.Headroom.WithoutRoom(ctx, p.growth)
 	if len(withoutRoom) == 0 {
 		return nil
 	}
@@ -147,8 +147,8 @@ func (s *server) expectStopFirst(ctx context.Context, p *planner) error {
 const memoryMayRunShort = "memory may run short during this deploy"
 
 // warnOfMemory is only for plans that are shown. It is an estimate, so it refuses nothing and is not part of the digest.
-func (s *server) warnOfMemory(ctx context.Context, p *planner) {
-	shortage := s.Headroom.Warning(ctx, p.growth)
+func (m *Maker) warnOfMemory(ctx context.Context, p *planner) {
+	shortage := m.Headroom.Warning(ctx, p.growth)
 	if shortage == "" {
 		return
 	}
@@ -163,7 +163,7 @@ func (s *server) warnOfMemory(ctx context.Context, p *planner) {
 		p.view(func(tx store.ReadTx) { notice.Routine = slices.Contains(p.saidByLastDeploy(tx), memoryMayRunShort) })
 	}
 
-	s.shown.noteMemoryWarning(p.plan.Digest)
+	m.shown.noteMemoryWarning(p.plan.Digest)
 	p.plan.Notices = append(p.plan.Notices, notice)
 	p.rankNotices()
 }

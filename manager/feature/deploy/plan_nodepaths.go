@@ -52,7 +52,7 @@ func (n nodePaths) Inspect(hostPath string, samples []project.FileSample) (*volu
 }
 
 // gatherPathFacts carries out the checks of a plan. It runs after the plan, which no slow node may keep from making way for the next.
-func (s *server) gatherPathFacts(ctx context.Context, p *planner) error {
+func (m *Maker) gatherPathFacts(ctx context.Context, p *planner) error {
 	var user *api.User
 	err := p.cluster.View(func(tx store.ReadTx) {
 		user = review.UserOf(tx, p.author)
@@ -66,7 +66,7 @@ func (s *server) gatherPathFacts(ctx context.Context, p *planner) error {
 		return err
 	}
 
-	nodes := feature.NodesOf(s.Env, volumepb.NewNodeVolumesClient)
+	nodes := feature.NodesOf(m.Env, volumepb.NewNodeVolumesClient)
 	var calls sync.WaitGroup
 	turns := make(chan struct{}, maxPathCalls)
 	for _, check := range p.facts.PathChecks {

@@ -64,7 +64,7 @@ func TestBindsForUntrackedFiles(t *testing.T) {
 		{"only a folder", "./src", []string{"certs/"}, []string{"./src/certs/FILE:/app/certs/FILE:ro"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			stack := shop(app("web", "v1", binds("/p:/app")), app("worker", "v1", binds("/p:/app")), app("proxy", "v1", binds("/p:/www:ro")))
+			stack := project.Project{Services: []project.Service{binding("/p:/app"), binding("/p:/app"), binding("/p:/www:ro")}}
 			p := &planner{request: &request{Project: stack}}
 			got := p.bindsForUntracked(project.Bind{Path: c.path, Source: "/p", Untracked: c.untracked})
 			if !slices.Equal(got, c.want) {

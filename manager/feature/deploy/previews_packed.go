@@ -36,7 +36,7 @@ type packedLeak struct {
 
 // searchPackedFiles refuses a preview whose large binds have a credential of production. It may read gigabytes, so it runs after the
 // planner has made way for other plans.
-func (s *server) searchPackedFiles(ctx context.Context, p *planner) error {
+func (m *Maker) searchPackedFiles(ctx context.Context, p *planner) error {
 	if p.packedSearch.searcher == nil {
 		return nil
 	}
@@ -45,22 +45,22 @@ func (s *server) searchPackedFiles(ctx context.Context, p *planner) error {
 	refused := map[string][]string{}
 	for _, name := range ledger.SortedKeys(p.target.Services) {
 		spec := p.target.Services[name].Spec
-		for _, m := range mountsIn(spec) {
-			if packed.PathOf(m) == "" {
+		for _, mounted := range mountsIn(spec) {
+			if packed.PathOf(mounted) == "" {
 				continue
 			}
 
-			found, isSearched := byImage[m.Source]
+			found, isSearched := byImage[mounted.Source]
 			if !isSearched {
 				var err error
-				if found, err = s.searchImage(ctx, m.Source, p.packedSearch.searcher); err != nil {
-					p.noteUnsearched(m, err)
+				if found, err = m.searchImage(ctx, mounted.Source, p.packedSearch.searcher); err != nil {
+					p.noteUnsearched(mounted, err)
 				}
-				byImage[m.Source] = found
+				byImage[mounted.Source] = found
 			}
 
 			for _, leak := range found {
-				if !isCovered(spec, m, leak.inImage) {
+				if !isCovered(spec, mounted, leak.inImage) {
 					place := fmt.Sprintf("%s (as %s:%s)", strings.TrimPrefix(name, p.stack+"_"), project.KindFile, path.Clean(packed.InProject(leak.inImage)))
 					refused[leak.source] = append(refused[leak.source], place)
 				}
@@ -86,11 +86,11 @@ func (p *planner) noteUnsearched(m mount.Mount, cause error) {
 		p.stack, inProject, cause)
 }
 
-func (s *server) searchImage(ctx context.Context, image string, searcher *leaks.Searcher) (found []packedLeak, _ error) {
-	if s.OpenPacked == nil {
+func (m *Maker) searchImage(ctx context.Context, image string, searcher *leaks.Searcher) (found []packedLeak, _ error) {
+	if m.OpenPacked == nil {
 		return nil, errors.New("this manager stores no images")
 	}
-	layer, err := s.OpenPacked(ctx, image)
+	layer, err := m.OpenPacked(ctx, image)
 	if err != nil {
 		return nil, err
 	}

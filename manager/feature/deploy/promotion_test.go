@@ -6,6 +6,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/control"
+	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
@@ -110,10 +112,9 @@ func TestOnlyAvailableBuildsArePromoted(t *testing.T) {
 				}
 				storetest.Commit(c.T, c.store, store.Collection[image]("images").Put(digestNamed("a"), image{test.isOfAManager, test.owners}))
 
-				s := server{isAvailable: func(string) bool { return !test.isLost }, planning: make(chan struct{}, 1)}
-				s.Store = c.store
+				plans := NewMaker(feature.Env{Store: c.store}, control.Config{}, func(string) bool { return !test.isLost })
 				promotion := &project.Promotion{From: "shop.1", Builds: map[string]project.Build{"web": {Names: []string{"live-web"}}}}
-				_, err := s.plan(c.Context(), &request{stack: "live", Project: project.Project{Promotion: promotion}})
+				_, err := plans.Show(c.Context(), feature.Request{}, &request{stack: "live", Project: project.Project{Promotion: promotion}})
 
 				if (err != nil) != (test.refusal != "") || err != nil && !strings.Contains(err.Error(), test.refusal) {
 					c.Errorf("got %v, want %q", err, test.refusal)
@@ -137,10 +138,9 @@ func TestAPlanRefusesAReleaseThatItCannotTake(t *testing.T) {
 			inCluster(t, func(c *cluster) {
 				c.deploy(building("web", "a"), project.Succeeded)
 
-				s := server{planning: make(chan struct{}, 1)}
-				s.Store = c.store
+				plans := NewMaker(feature.Env{Store: c.store}, control.Config{}, nil)
 				promotion := project.Project{Promotion: &project.Promotion{From: test.from}}
-				_, err := s.plan(c.Context(), &request{stack: "live", Project: promotion, author: api.Author{User: test.user}})
+				_, err := plans.Show(c.Context(), feature.Request{}, &request{stack: "live", Project: promotion, author: api.Author{User: test.user}})
 
 				if err == nil || !strings.Contains(err.Error(), test.refusal) {
 					c.Errorf("got %v, want %q", err, test.refusal)

@@ -222,7 +222,7 @@ func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Servic
 		}
 		last := &steps[len(steps)-1]
 		last.objects = append(last.objects, o)
-		last.changes = append(last.changes, r.deletionOf(tx, o, toSetAside[dataName{o.Kind, o.Name}])...)
+		last.changes = append(last.changes, r.deletionOf(tx, o, toSetAside[dataName{kind: o.Kind, name: o.Name}])...)
 	}
 	return steps
 }

@@ -29,7 +29,7 @@ func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.
 	if spec.Name = cmp.Or(spec.Name, svc.Name); spec.Name != svc.Name {
 		return project.Plan{}, errkind.Invalid("service %s cannot be renamed", svc.Name)
 	}
-	return s.showPlan(ctx, r, &request{
+	return s.plans.Show(ctx, r, &request{
 		Project: project.Project{Services: []project.Service{{Spec: spec}}}, intent: project.IntentOneService,
 		stack: svc.Spec.Labels[api.StackLabel], author: r.Author, verified: r.Query[project.QueryVerified],
 	})

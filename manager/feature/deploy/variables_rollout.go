@@ -22,11 +22,21 @@ import (
 
 // This file has what plans and deploys do about variables.
 
+// variablesEdit is the change that a request with project.IntentVariables rolls out.
+type variablesEdit struct {
+	set      map[string]string // the new values
+	stackWas string            // digest of what ran when the change was worked out
+	version  uint64            // of the variables in force then
+	// applyTo returns the stack's variables as a revision leaves them.
+	applyTo func(before appvars.Set, revision uint64) appvars.Set
+}
+
 // request returns the deploy of a change. It has the services as they run, so it undoes nothing that was done by hand.
 func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []variables.Effect) *request {
 	req := &request{
 		Project: project.Project{Options: c.Options}, intent: project.IntentVariables,
-		stack: c.stack, author: c.author, claimedBy: c.claimedBy, change: c,
+		stack: c.stack, author: c.author, claimedBy: c.claimedBy,
+		change: &variablesEdit{set: c.Set, stackWas: c.stackWas, version: c.version, applyTo: c.applyTo},
 	}
 	deployed := ledger.LastDeployed(tx, c.stack)
 	for _, name := range ledger.SortedKeys(app.Services) {
