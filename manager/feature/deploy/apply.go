@@ -3,32 +3,22 @@ package deploy
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
 
-	"github.com/moby/moby/api/types/swarm"
-
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
 	"skein/manager/store"
 	"skein/manager/store/stopstate"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
-)
-
-const (
-	maxName      = 200
-	maxText      = 2000 // bytes of a message, a key or a URL
-	maxWebhooks  = 10
-	maxDependsOn = 5000 // of all services together: the record must have room to grow
 )
 
 func (s *server) planProject(ctx context.Context, r feature.Request, p project.Project) (project.Plan, error) {
@@ -47,8 +37,8 @@ func (s *server) applyProject(ctx context.Context, r feature.Request, p project.
 	return s.apply(ctx, req)
 }
 
-func newRequest(r feature.Request, p project.Project) (*request, error) {
-	req := &request{Project: p, intent: project.IntentOf(p), stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r), verified: r.Query[project.QueryVerified]}
+func newRequest(r feature.Request, p project.Project) (*plan.Request, error) {
+	req := &plan.Request{Project: p, Intent: project.IntentOf(p), Stack: r.Ref, Author: r.Author, ClaimedBy: ClaimOf(r), Verified: r.Query[project.QueryVerified]}
 	if err := checkOptions(r.Ref, req.Options); err != nil {
 		return nil, err
 	}
@@ -57,82 +47,43 @@ func newRequest(r feature.Request, p project.Project) (*request, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.review = review
-	req.knowsGate = p.Review != nil || r.Query.Has(project.ReviewQuery)
+	req.Client = review
+	req.KnowsGate = p.Review != nil || r.Query.Has(project.ReviewQuery)
 
-	if req.Objects() > project.MaxObjects || len(req.Notify) > maxWebhooks {
-		return nil, errkind.Invalid("stack %s has more than %d objects or %d webhooks: split it", r.Ref, project.MaxObjects, maxWebhooks)
+	if req.Objects() > project.MaxObjects || len(req.Notify) > plan.MaxWebhooks {
+		return nil, errkind.Invalid("stack %s has more than %d objects or %d webhooks: split it", r.Ref, project.MaxObjects, plan.MaxWebhooks)
 	}
 	for i, u := range req.Notify {
-		if outbound.CheckURL(u) != nil || len(u) > maxText {
-			return nil, errkind.Invalid("webhook %d: want https://HOST/PATH or http://HOST/PATH, of at most %d bytes", i+1, maxText)
+		if outbound.CheckURL(u) != nil || len(u) > plan.MaxText {
+			return nil, errkind.Invalid("webhook %d: want https://HOST/PATH or http://HOST/PATH, of at most %d bytes", i+1, plan.MaxText)
 		}
 		if _, err := webhook.ChosenFormat(u); err != nil {
 			return nil, errkind.Invalid("webhook %d: %v", i+1, err)
 		}
 	}
-	return req, cmp.Or(req.checkObjects(), req.checkRestored())
+	return req, cmp.Or(req.CheckObjects(), req.CheckRestored())
 }
 
 func checkOptions(stack string, o project.Options) error {
 	switch {
-	case stack == "" || len(stack) > maxName || strings.ContainsFunc(stack, unicode.IsControl):
+	case stack == "" || len(stack) > plan.MaxName || strings.ContainsFunc(stack, unicode.IsControl):
 		return errkind.Invalid("invalid stack name: %.200q", stack)
-	case len(o.Message) > maxText || len(o.Key) > maxText:
-		return errkind.Invalid("the message or the key has more than %d bytes", maxText)
+	case len(o.Message) > plan.MaxText || len(o.Key) > plan.MaxText:
+		return errkind.Invalid("the message or the key has more than %d bytes", plan.MaxText)
 	case o.Timeout < 0:
 		return errkind.Invalid("the timeout is negative: %s", o.Timeout)
 	}
 	return nil
 }
 
-func (r *request) checkObjects() (err error) {
-	seen := map[[2]string]bool{}
-	check := func(kind string, a swarm.Annotations) {
-		if a.Name == "" || seen[[2]string{kind, a.Name}] || a.Labels[api.StackLabel] != r.stack {
-			err = errkind.Invalid("%s %.200q needs a name of its own, and the label %s=%s", kind, a.Name, api.StackLabel, r.stack)
-		}
-		seen[[2]string{kind, a.Name}] = true
-	}
-	for _, n := range r.Networks {
-		check(ledger.KindNetwork, swarm.Annotations{Name: n.Name, Labels: n.Labels})
-	}
-	for _, d := range r.Secrets {
-		check(store.KindSecret, d.Annotations)
-	}
-	for _, d := range r.Configs {
-		check(store.KindConfig, d.Annotations)
-	}
-	for _, s := range r.Services {
-		check(ledger.KindService, s.Spec.Annotations)
-	}
-	conditions := []string{project.Started, project.Healthy, project.Completed}
-	total := 0
-	for _, s := range r.Services {
-		if total += len(s.DependsOn); total > maxDependsOn {
-			return errkind.Invalid("stack %s has more than %d entries in depends_on: split it", r.stack, maxDependsOn)
-		}
-		if c := s.Spec.TaskTemplate.ContainerSpec; c == nil || slices.Contains(c.Secrets, nil) || slices.Contains(c.Configs, nil) {
-			return errkind.Invalid("service %.200q has no ContainerSpec, or null among its secrets or configs", s.Spec.Name)
-		}
-		for name, condition := range s.DependsOn {
-			if !seen[[2]string{ledger.KindService, name}] || !slices.Contains(conditions, condition) {
-				return errkind.Invalid("service %.200q depends on %.200q with %.200q: want a service of the project, and one of %s",
-					s.Spec.Name, name, condition, strings.Join(conditions, ", "))
-			}
-		}
-	}
-	return err
-}
-
 // apply starts a deploy, and returns it when the services that wait for nothing are written.
-func (s *server) apply(ctx context.Context, req *request) (project.Deploy, error) {
+func (s *server) apply(ctx context.Context, req *plan.Request) (project.Deploy, error) {
 	var rec *ledger.Record
 	var forAuthor []project.PlanNotice
 	var err error
 	undecodable := s.Store.View(func(tx store.ReadTx) {
-		if rec = withKey(tx, req.stack, req.Key); rec == nil {
-			err = admit(tx, req.stack, req.Supersede)
+		if rec = withKey(tx, req.Stack, req.Key); rec == nil {
+			err = admit(tx, req.Stack, req.Supersede)
 		}
 	})
 	err = cmp.Or(undecodable, err)
@@ -166,13 +117,13 @@ func withKey(tx store.ReadTx, name, key string) *ledger.Record {
 }
 
 // start stores a deploy. It also returns the notices that the record must not have.
-func (s *server) start(ctx context.Context, req *request) (rec *ledger.Record, forAuthor []project.PlanNotice, _ error) {
+func (s *server) start(ctx context.Context, req *plan.Request) (rec *ledger.Record, forAuthor []project.PlanNotice, _ error) {
 	planned, err := s.plans.Make(ctx, req)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	if req.intent != project.IntentRollback {
+	if req.Intent != project.IntentRollback {
 		ctx = store.AddingLoad(ctx)
 	}
 	err = s.update(ctx, func(tx store.WriteTx) (err error) {

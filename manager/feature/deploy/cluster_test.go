@@ -29,6 +29,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/secrets"
 	"skein/manager/headroom"
 	"skein/manager/loop"
@@ -94,7 +95,7 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 
 // elect begins a term that has nothing of the last one but the store.
 func (c *cluster) elect() {
-	cfg := control.Config{Store: c.store, Managers: alone{}, Observer: func() control.Observer { return softStates{c: c} }, Logger: slog.New(slog.DiscardHandler)}
+	cfg := control.Config{Store: c.store, Managers: plan.Alone{}, Observer: func() control.Observer { return softStates{c: c} }, Logger: slog.New(slog.DiscardHandler)}
 	cfg.CheckReturn = c.checkReturn
 	f := New(feature.Env{Store: c.store, OpenPacked: c.openPacked, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),

@@ -14,6 +14,7 @@ import (
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
@@ -22,7 +23,7 @@ import (
 type server struct {
 	feature.Env
 	control control.Config
-	plans   *Maker
+	plans   *plan.Maker
 	driver  *drive.Driver
 	line    line
 }
@@ -30,7 +31,7 @@ type server struct {
 // New returns the feature. Plans are checked by a control server with the given configuration. Without a source, deploys compare no answers.
 // Only promotions call isAvailable, with the digest of an image.
 func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable func(digest string) bool) feature.Feature {
-	s := &server{Env: env, control: cfg, driver: drive.NewDriver(env, cfg.Observer, source), plans: NewMaker(env, cfg, isAvailable)}
+	s := &server{Env: env, control: cfg, driver: drive.NewDriver(env, cfg.Observer, source), plans: plan.NewMaker(env, cfg, isAvailable)}
 	f := feature.Feature{
 		Name: "deploys",
 		Lead: func(ctx context.Context) error {

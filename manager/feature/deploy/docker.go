@@ -8,6 +8,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/store"
 )
 
@@ -47,7 +48,7 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 		if svc := tx.Service(n.Service); svc != nil {
 			n.Service = svc.Name
 		}
-		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= maxName && len(rec.Steps) < project.MaxObjects {
+		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= plan.MaxName && len(rec.Steps) < project.MaxObjects {
 			st := rec.Include(n.Service)
 			if st.Footing == nil {
 				st.Footing = drive.FootingOf(tx, ledger.RealService(tx, n.Service))

@@ -7,6 +7,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/control"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 )
@@ -100,9 +101,9 @@ func TestAPromotionWithoutChangesAfterAFailedDeploy(t *testing.T) {
 				c.deploy(version("v1", "a"), project.Succeeded)
 				c.deploy(version("crash", "b"), project.RolledBack)
 
-				plans := NewMaker(feature.Env{Store: c.store}, control.Config{}, nil)
+				plans := plan.NewMaker(feature.Env{Store: c.store}, control.Config{}, nil)
 				promotion := project.Project{Promotion: &project.Promotion{From: "shop.1"}, Source: &project.Source{}}
-				p, err := plans.Show(c.Context(), feature.Request{}, &request{stack: "live", Project: promotion, review: test.review})
+				p, err := plans.Show(c.Context(), feature.Request{}, &plan.Request{Stack: "live", Project: promotion, Client: test.review})
 				c.must(nil, err)
 
 				if got := atStake(p); got != test.want || len(p.Changes) > 0 {

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/redact"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -56,9 +57,9 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 
 	var a, b ledger.Revision
 	var hidden *redact.Values
-	var files map[string]file
+	var files map[string]plan.File
 	err := s.Store.View(func(tx store.ReadTx) {
-		files = storedFiles(tx, r.Ref)
+		files = plan.StoredFiles(tx, r.Ref)
 		hidden = appvars.ConfidentialInSpecs(tx, r.Ref, nil, nil)
 		appvars.AddPublic(tx, r.Ref, hidden)
 		st := ledger.Stacks.Get(tx, r.Ref).Value
@@ -80,7 +81,7 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 		return nil, err
 	}
 	changes := ledger.Compare(a, b)
-	summarize(changes, a, b, files, valuesToHide(r, hidden))
+	plan.Summarize(changes, a, b, files, plan.ValuesToHide(r, hidden))
 	return changes, cmp.Or(errFrom, errTo)
 }
 
@@ -88,7 +89,7 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 	if err := checkOptions(r.Ref, body.Options); err != nil {
 		return nil, err
 	}
-	var req *request
+	var req *plan.Request
 	undecodable := s.Store.View(func(tx store.ReadTx) { req, body.To, err = earlier(tx, r.Ref, body.To) })
 	if err := cmp.Or(undecodable, err); err != nil {
 		return nil, err
@@ -96,8 +97,8 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 	if err := s.checkImagesOfRollback(ctx, req); err != nil {
 		return nil, err
 	}
-	req.author, req.Options = r.Author, body.Options
-	req.claimedBy = ClaimOf(r)
+	req.Author, req.Options = r.Author, body.Options
+	req.ClaimedBy = ClaimOf(r)
 	req.Message = cmp.Or(req.Message, fmt.Sprint("rollback to revision ", body.To))
 	if r.Query.Has("plan") {
 		return s.plans.Show(ctx, r, req)
@@ -106,7 +107,7 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 }
 
 // earlier returns the request that brings a revision back, and its number.
-func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
+func earlier(tx store.ReadTx, name string, n uint64) (*plan.Request, uint64, error) {
 	points := ledger.ReturnPoints(tx, name)
 	if n == 0 {
 		if n = ledger.PreviousGood(points, ledger.Capture(tx, name)); n == 0 {
@@ -118,14 +119,14 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 		return nil, 0, ledger.NoRevision(name, n)
 	}
 	rev := points[i].Content
-	req := &request{Project: project.Project{Prune: true}, intent: project.IntentRollback, stack: name, earlier: &rev, settings: points[i].Settings, returnsTo: points[i]}
+	req := &plan.Request{Project: project.Project{Prune: true}, Intent: project.IntentRollback, Stack: name, Earlier: &rev, Settings: points[i].Settings, ReturnsTo: points[i]}
 	for _, service := range ledger.SortedKeys(rev.Services) {
 		if svc := rev.Services[service]; !ledger.RunsWhenWritten(svc.Spec) {
 			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), ledger.NoAuth)))
 			spec := rev.ByNames(service)
 			spec.Labels = svc.Asked() // a maintenance of that time does not come back
 			req.Services = append(req.Services, project.Service{Spec: *spec, DependsOn: svc.DependsOn, RegistryAuth: auth})
-			req.verified = append(req.verified, api.ImagesOf(svc.Spec)...) // when it was deployed
+			req.Verified = append(req.Verified, api.ImagesOf(svc.Spec)...) // when it was deployed
 		}
 	}
 	for _, id := range ledger.SortedKeys(rev.Networks) {
@@ -133,7 +134,7 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 			req.Networks = append(req.Networks, nw)
 		}
 	}
-	if err := req.includeRemovedData(tx); err != nil {
+	if err := req.IncludeRemovedData(tx); err != nil {
 		return nil, 0, err
 	}
 	return req, n, nil
@@ -150,19 +151,11 @@ func noEarlierRevision(stack string, points []ledger.ReturnPoint) error {
 	return errkind.NotFound("%s", text)
 }
 
-// checked stands for what agent/api/access sees of the cluster: the stack, and the objects that a rollback would make again.
-func checked(current ledger.Revision, req *request) string {
-	if req != nil && req.intent == project.IntentRollback {
-		return ledger.Digest(current, req.Networks, req.Secrets, req.Configs)
-	}
-	return ledger.Digest(current)
-}
-
 // stored answers agent/api/access.
 func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 	to, err := number(r, "to")
 	var out project.Stored
-	var req *request
+	var req *plan.Request
 	undecodable := s.Store.View(func(tx store.ReadTx) {
 		current := ledger.Capture(tx, r.Ref)
 		for _, svc := range current.Services {
@@ -191,8 +184,8 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 		case r.Query.Has("abort"):
 			out.Return = returnOfAbort(tx, r.Query.Get("abort"))
 		}
-		out.Digest = checked(current, req)
-		describeBackups(tx, r.Ref, &out)
+		out.Digest = plan.Checked(current, req)
+		plan.DescribeBackups(tx, r.Ref, &out)
 	})
 	if req != nil {
 		out.Target = &req.Project

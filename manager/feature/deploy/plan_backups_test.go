@@ -7,6 +7,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/store"
 )
 
@@ -24,8 +25,8 @@ func TestTheBackupsOfAStackEndOnlyWithOff(t *testing.T) {
 		c.deploy(file, project.Succeeded)
 
 		file.Backup = backup.Settings{"to": "t"}
-		if plan := c.plan(file); len(plan.Changes) != 1 || plan.Changes[0].Kind != kindBackups {
-			c.Errorf("want no change but that of the backups, got %s", ledger.Encode(plan))
+		if shown := c.plan(file); len(shown.Changes) != 1 || shown.Changes[0].Kind != plan.KindBackups {
+			c.Errorf("want no change but that of the backups, got %s", ledger.Encode(shown))
 		}
 		expectTarget("a plan", "")
 		c.deploy(file, project.Succeeded)

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
@@ -83,7 +84,7 @@ func TestFilesTravel(t *testing.T) {
 		}
 		has := func(text string) {
 			c.Helper()
-			c.sees("web", "/etc/app<tmpfs /etc/app/b=own /etc/app/a="+text+" /etc/app/sub/c="+emptyTemplate)
+			c.sees("web", "/etc/app<tmpfs /etc/app/b=own /etc/app/a="+text+" /etc/app/sub/c="+plan.EmptyTemplate)
 		}
 		c.deploy(version("web", "1"), project.Succeeded, "Creating file ./conf/a")
 		has("1")

@@ -165,15 +165,6 @@ func (c *cluster) turnUnhealthy(serviceID string, slot uint64) {
 	}))
 }
 
-func TestWhenAnUpdateLeavesTasksUnlisted(t *testing.T) {
-	stuck := []project.TaskChange{{Action: project.Restart, Count: 1, Unfit: "no memory"}, {Action: project.Remove, Count: 1}}
-	for slots, want := range map[int]bool{1: false, 2: true} {
-		if got := stopsEarly(stuck, slots); got != want {
-			t.Errorf("%d slots: got %v, want %v", slots, got, want)
-		}
-	}
-}
-
 func TestImagesThatAManagerNamedNeedNoWarning(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {

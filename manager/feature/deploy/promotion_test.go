@@ -9,6 +9,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -75,8 +76,8 @@ func TestWhichImagesAStackOffers(t *testing.T) {
 
 				var got string
 				c.store.View(func(tx store.ReadTx) {
-					found, err := findRelease(tx, test.user, "shop", appvars.AfterAllRevisions)
-					got = found.source.Builds["web"].Image.Digest
+					found, err := plan.FindRelease(tx, test.user, "shop", appvars.AfterAllRevisions)
+					got = found.Files.Builds["web"].Image.Digest
 					if err != nil {
 						got = err.Error()
 					}
@@ -112,9 +113,9 @@ func TestOnlyAvailableBuildsArePromoted(t *testing.T) {
 				}
 				storetest.Commit(c.T, c.store, store.Collection[image]("images").Put(digestNamed("a"), image{test.isOfAManager, test.owners}))
 
-				plans := NewMaker(feature.Env{Store: c.store}, control.Config{}, func(string) bool { return !test.isLost })
+				plans := plan.NewMaker(feature.Env{Store: c.store}, control.Config{}, func(string) bool { return !test.isLost })
 				promotion := &project.Promotion{From: "shop.1", Builds: map[string]project.Build{"web": {Names: []string{"live-web"}}}}
-				_, err := plans.Show(c.Context(), feature.Request{}, &request{stack: "live", Project: project.Project{Promotion: promotion}})
+				_, err := plans.Show(c.Context(), feature.Request{}, &plan.Request{Stack: "live", Project: project.Project{Promotion: promotion}})
 
 				if (err != nil) != (test.refusal != "") || err != nil && !strings.Contains(err.Error(), test.refusal) {
 					c.Errorf("got %v, want %q", err, test.refusal)
@@ -138,9 +139,9 @@ func TestAPlanRefusesAReleaseThatItCannotTake(t *testing.T) {
 			inCluster(t, func(c *cluster) {
 				c.deploy(building("web", "a"), project.Succeeded)
 
-				plans := NewMaker(feature.Env{Store: c.store}, control.Config{}, nil)
+				plans := plan.NewMaker(feature.Env{Store: c.store}, control.Config{}, nil)
 				promotion := project.Project{Promotion: &project.Promotion{From: test.from}}
-				_, err := plans.Show(c.Context(), feature.Request{}, &request{stack: "live", Project: promotion, author: api.Author{User: test.user}})
+				_, err := plans.Show(c.Context(), feature.Request{}, &plan.Request{Stack: "live", Project: promotion, Author: api.Author{User: test.user}})
 
 				if err == nil || !strings.Contains(err.Error(), test.refusal) {
 					c.Errorf("got %v, want %q", err, test.refusal)

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
@@ -222,7 +223,7 @@ func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Servic
 		}
 		last := &steps[len(steps)-1]
 		last.objects = append(last.objects, o)
-		last.changes = append(last.changes, r.deletionOf(tx, o, toSetAside[dataName{kind: o.Kind, name: o.Name}])...)
+		last.changes = append(last.changes, r.deletionOf(tx, o, toSetAside[plan.DataName{Kind: o.Kind, Name: o.Name}])...)
 	}
 	return steps
 }

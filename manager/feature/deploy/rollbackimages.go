@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/store"
 )
 
@@ -40,19 +41,19 @@ func specsOfPlainRollback(points []ledger.ReturnPoint, current ledger.Revision) 
 }
 
 // checkImagesOfRollback refuses a rollback by hand whose tasks would wait for an image until its time is over.
-func (s *server) checkImagesOfRollback(ctx context.Context, req *request) error {
+func (s *server) checkImagesOfRollback(ctx context.Context, req *plan.Request) error {
 	if s.control.CheckReturn == nil {
 		return nil
 	}
 
 	var current ledger.Revision
-	if err := s.Store.View(func(tx store.ReadTx) { current = ledger.Capture(tx, req.stack) }); err != nil {
+	if err := s.Store.View(func(tx store.ReadTx) { current = ledger.Capture(tx, req.Stack) }); err != nil {
 		return err
 	}
 
 	for _, want := range req.Services {
 		name := want.Spec.Name
-		if err := s.control.CheckReturn(ctx, current.Services[name].Spec, &want.Spec, req.earlier.Services[name].Auth); err != nil {
+		if err := s.control.CheckReturn(ctx, current.Services[name].Spec, &want.Spec, req.Earlier.Services[name].Auth); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -20,8 +21,8 @@ import (
 // seedConflict is one such file.
 type seedConflict struct {
 	*volumepb.SeedConflict
-	wanted   file   // what the task should get
-	versions []file // the contents of that path in the kept revisions, wanted included
+	wanted   plan.File   // what the task should get
+	versions []plan.File // the contents of that path in the kept revisions, wanted included
 }
 
 // SeedResolver returns the leader's handler of volumepb.VolumesServer.ResolveSeeds.
@@ -64,21 +65,21 @@ func seedConflictsOf(tx store.ReadTx, task *store.Task, reported []*volumepb.See
 	}
 
 	// A content is stored for as long as a kept revision has it: see neededData.
-	stored := storedFiles(tx, svc.Spec.Labels[api.StackLabel])
-	byPath := map[string][]file{}
+	stored := plan.StoredFiles(tx, svc.Spec.Labels[api.StackLabel])
+	byPath := map[string][]plan.File{}
 	for _, f := range stored {
-		byPath[f.path] = append(byPath[f.path], f)
+		byPath[f.Path] = append(byPath[f.Path], f)
 	}
-	byTarget := map[string]file{}
+	byTarget := map[string]plan.File{}
 	for _, ref := range spec.TaskTemplate.ContainerSpec.Secrets {
-		if f, ofProject := stored[ref.SecretName]; ofProject && seedFolder(ref) != "" {
+		if f, ofProject := stored[ref.SecretName]; ofProject && plan.SeedFolder(ref) != "" {
 			byTarget[ref.File.Name] = f
 		}
 	}
 
 	for _, found := range reported {
 		if wanted, ofTask := byTarget[found.Target]; ofTask {
-			conflicts = append(conflicts, seedConflict{SeedConflict: found, wanted: wanted, versions: byPath[wanted.path]})
+			conflicts = append(conflicts, seedConflict{SeedConflict: found, wanted: wanted, versions: byPath[wanted.Path]})
 		}
 	}
 	return conflicts
@@ -86,9 +87,9 @@ func seedConflictsOf(tx store.ReadTx, task *store.Task, reported []*volumepb.See
 
 // equalsKeptRevision reports whether the node's file came from the project, and nobody has changed it.
 func (c seedConflict) equalsKeptRevision() bool {
-	return slices.ContainsFunc(c.versions, func(f file) bool {
-		content := f.content
-		if string(content) == emptyTemplate {
+	return slices.ContainsFunc(c.versions, func(f plan.File) bool {
+		content := f.Content
+		if string(content) == plan.EmptyTemplate {
 			content = nil
 		}
 		return fmt.Sprintf("%x", sha256.Sum256(content)) == c.Digest
@@ -97,5 +98,5 @@ func (c seedConflict) equalsKeptRevision() bool {
 
 // isAmong reports whether one of some secrets, given by their ids, is the file with the wanted content.
 func (c seedConflict) isAmong(secrets map[string]bool) bool {
-	return slices.ContainsFunc(c.versions, func(f file) bool { return secrets[f.id] && bytes.Equal(f.content, c.wanted.content) })
+	return slices.ContainsFunc(c.versions, func(f plan.File) bool { return secrets[f.ID] && bytes.Equal(f.Content, c.wanted.Content) })
 }

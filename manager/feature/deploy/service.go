@@ -14,6 +14,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -29,9 +30,9 @@ func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.
 	if spec.Name = cmp.Or(spec.Name, svc.Name); spec.Name != svc.Name {
 		return project.Plan{}, errkind.Invalid("service %s cannot be renamed", svc.Name)
 	}
-	return s.plans.Show(ctx, r, &request{
-		Project: project.Project{Services: []project.Service{{Spec: spec}}}, intent: project.IntentOneService,
-		stack: svc.Spec.Labels[api.StackLabel], author: r.Author, verified: r.Query[project.QueryVerified],
+	return s.plans.Show(ctx, r, &plan.Request{
+		Project: project.Project{Services: []project.Service{{Spec: spec}}}, Intent: project.IntentOneService,
+		Stack: svc.Spec.Labels[api.StackLabel], Author: r.Author, Verified: r.Query[project.QueryVerified],
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 )
 
 func TestSummaryMatchesMountsByTarget(t *testing.T) {
@@ -46,7 +47,7 @@ func TestSummaryMatchesMountsByTarget(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			from, to := revisionOf(c.before), revisionOf(c.after)
 			changes := ledger.Compare(from, to)
-			summarize(changes, from, to, nil, &redact.Values{Confidential: []string{"hunter2-old", "hunter2-new"}})
+			plan.Summarize(changes, from, to, nil, &redact.Values{Confidential: []string{"hunter2-old", "hunter2-new"}})
 
 			if got := strings.Join(changes[0].Summary, "; "); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)

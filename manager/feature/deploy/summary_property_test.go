@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/api/specfields"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/lineage"
 )
 
@@ -137,7 +138,7 @@ func TestAPlanNamesExactlyTheEntriesThatChange(t *testing.T) {
 		// A new image makes it an update even if only the order of variables differs.
 		is.TaskTemplate.ContainerSpec.Image = "new"
 		changes := ledger.Compare(from, to)
-		summarize(changes, from, to, nil, &redact.Values{})
+		plan.Summarize(changes, from, to, nil, &redact.Values{})
 		summary, verbose := strings.Join(changes[0].Summary, "; "), fmt.Sprint(changes[0].Fields)
 
 		for i, list := range randomLists {

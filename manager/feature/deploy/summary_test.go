@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 )
 
 func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
@@ -28,7 +29,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		return ledger.Revision{Services: map[string]ledger.Service{"web": {Spec: spec}}}
 	}
 	bind := container(`"Mounts":[{"Source":"/a","BindOptions":{"CreateMountpoint":true}}]`)
-	files := map[string]file{"conf-1": {path: "./app.conf"}, "conf-2": {path: "./app.conf"}}
+	files := map[string]plan.File{"conf-1": {Path: "./app.conf"}, "conf-2": {Path: "./app.conf"}}
 	for _, row := range []struct{ before, after, want string }{
 		{image("host:5000/nginx:1.21@sha256:a"), image("host:5000/nginx:1.22@sha256:b"), "image 1.21 → 1.22"},
 		{grouped("a", "a"), grouped("b", "b"), "volumes[0].source a → b"},
@@ -61,7 +62,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 	} {
 		from, to := revisionOf(row.before), revisionOf(row.after)
 		changes := ledger.Compare(from, to)
-		summarize(changes, from, to, files, nil)
+		plan.Summarize(changes, from, to, files, nil)
 		if got := strings.Join(changes[0].Summary, "; "); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.after, got, row.want)
 		}
@@ -69,7 +70,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 
 	changeOf := func(from, to ledger.Revision) project.Change {
 		changes := ledger.Compare(from, to)
-		summarize(changes, from, to, files, nil)
+		plan.Summarize(changes, from, to, files, nil)
 		return changes[0]
 	}
 	if c := changeOf(ledger.Revision{}, revisionOf(`"Labels":{"skein.cron.schedule":"@daily"}`)); !strings.Contains(strings.Join(c.Summary, ""), "@daily") {
@@ -90,7 +91,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		{Kind: project.KindFile, Name: "./of-a-new-service", Action: project.Create},
 	} {
 		changes := append(ledger.Compare(from, to), project.Change{Kind: want.Kind, Name: want.Name, Action: want.Action})
-		summarize(changes, from, to, files, nil)
+		plan.Summarize(changes, from, to, files, nil)
 		if changes[1].Internal != want.Internal {
 			t.Errorf("%s: Internal is %v", want.Name, changes[1].Internal)
 		}

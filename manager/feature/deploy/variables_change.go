@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/variables"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -48,7 +49,7 @@ func (s *server) changeVariables(ctx context.Context, r feature.Request, body pr
 		return out, err
 	}
 	change.Message = change.describe()
-	var rollout *request
+	var rollout *plan.Request
 	err := s.update(ctx, func(tx store.WriteTx) (err error) {
 		if rec := withKey(tx, r.Ref, body.Key); rec != nil {
 			out.Deploy = new(rec.Shown())
@@ -137,7 +138,7 @@ func (c *variableChange) applyTo(before appvars.Set, revision uint64) appvars.Se
 }
 
 // storeOrRollOut stores a change that affects nothing that runs. For any other it returns the deploy, whose start will store it.
-func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
+func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*plan.Request, error) {
 	c.warnings = nil
 	doc := appvars.Stacks.Get(tx, c.stack)
 	stored := doc.Value
@@ -214,12 +215,12 @@ func (c *variableChange) warn(format string, args ...any) {
 }
 
 // rollout returns the deploy that gives the running stack its variables after the change; nil if it has them.
-func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*request, error) {
+func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*plan.Request, error) {
 	current := ledger.Capture(tx, c.stack)
 	c.stackWas = ledger.Digest(current)
 	c.version = appvars.InForce(tx, c.stack).Version
-	if c.Checked != "" && c.Checked != checked(current, nil) {
-		return nil, errChanged(c.stack)
+	if c.Checked != "" && c.Checked != plan.Checked(current, nil) {
+		return nil, plan.ErrChanged(c.stack)
 	}
 	if len(current.Services) == 0 {
 		if len(own.Values()) > 0 {
@@ -277,4 +278,11 @@ func (c *variableChange) explain(effects []variables.Effect, current ledger.Revi
 		}
 	}
 	return changes, nil
+}
+
+// rememberValues is for a change that is stored without a deploy.
+func (c *variableChange) rememberValues(tx store.WriteTx) {
+	values := appvars.Confidential(tx, c.stack)
+	values.AddVariables(c.Set)
+	appvars.Remember(tx, c.stack, values)
 }

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/variables"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/ledger"
+	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -22,7 +23,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 	err := s.Store.View(func(tx store.ReadTx) {
 		set := appvars.InForce(tx, r.Ref)
 		source := withoutUnset(appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions), set)
-		source.Builds = withoutInputs(source.Builds)
+		source.Builds = plan.WithoutInputs(source.Builds)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, ledger.Capture(tx, r.Ref), set))
@@ -164,4 +165,11 @@ func folderVariables(source project.Source, current ledger.Revision, set appvars
 	}
 	slices.SortFunc(list, func(a, b project.Variable) int { return slices.Compare(a.UsedBy, b.UsedBy) })
 	return list
+}
+
+// exposedValues answers agent/api/access.
+func (s *server) exposedValues(_ context.Context, r feature.Request) (any, error) {
+	var exposed redact.Exposed
+	err := s.Store.View(func(tx store.ReadTx) { exposed = appvars.ConfidentialInSpecs(tx, r.Ref, nil, nil).Exposed() })
+	return exposed, err
 }

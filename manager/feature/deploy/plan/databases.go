@@ -1,0 +1,28 @@
+// This file says what the rule "one database server for a directory" of package volumes means for a deploy.
+
+package plan
+
+import (
+	"context"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// checkDatabaseServers must run before planTasks, while the view has the services as they are deployed.
+func (p *planner) checkDatabaseServers(context.Context) (refusal error) {
+	if p.Intent == project.IntentRollback {
+		return nil // A rollback is never refused: see failureOfLockedOut.
+	}
+
+	next := map[string]*swarm.ServiceSpec{}
+	for _, st := range p.rec.Steps {
+		next[st.Name] = p.target.Services[st.Name].Spec
+	}
+	p.view(func(tx store.ReadTx) { refusal = volumes.CheckServers(tx, placement.Fits, next) })
+	return refusal
+}

@@ -1,0 +1,21 @@
+package plan
+
+import (
+	"context"
+
+	"skein/manager/api/project"
+)
+
+func (p *planner) warnOfKeptSecrets(context.Context) error {
+	p.warn(p.ReturnsTo.KeptSecrets...)
+	return nil
+}
+
+// warnOfEmptyRollback keeps anybody from taking the success of such a rollback for the return of older code.
+func (p *planner) warnOfEmptyRollback(context.Context) error {
+	if p.Intent == project.IntentRollback && len(p.plan.Changes) == 0 {
+		p.Event(project.Warns, `this rollback changes nothing, since revision %d differs at most in what rollbacks keep: `+
+			`to go further back, run "skein rollback %s" after it, or choose a revision with --to`, p.ReturnsTo.Revision, p.Stack)
+	}
+	return nil
+}
