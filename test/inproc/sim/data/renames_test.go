@@ -12,7 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
-	"skein/manager/feature/deploy/ledger"
+	stackledger "skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 )
 
@@ -22,7 +22,7 @@ func (d defect) inTransit(tx store.ReadTx) map[string]string {
 	if d == ignoresDeploys {
 		return nil
 	}
-	return ledger.StandbysInTransit(tx)
+	return stackledger.StandbysInTransit(tx)
 }
 
 func TestStandbyCopyOutlastsARename(t *testing.T) {
