@@ -19,8 +19,7 @@ func TestAPortThatOpensLateIsNamedOnce(t *testing.T) {
 		replace := func(image string) (warns bool) {
 			// The long monitor time keeps the verdict until the node has reported.
 			started := c.apply(shop(app("a", image, with(`"UpdateConfig":{"Monitor":%d}`, time.Minute))))
-			time.Sleep(20 * time.Second) // virtual time
-			synctest.Wait()
+			synctest.Sleep(20 * time.Second)
 
 			task := c.newestTask("a")
 			storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{

@@ -95,8 +95,7 @@ func runMemberHistory(c *cluster, random *rand.Rand) {
 		default:
 			c.apply(version(event))
 		}
-		time.Sleep(time.Duration(70<<random.IntN(12)) * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(time.Duration(70<<random.IntN(12)) * time.Millisecond)
 	}
 
 	c.reviveNode(dead)

@@ -86,8 +86,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	if !ledger.IsPath(b.Source) {
 		return nil // It is the volume of a preview that has had no seeds so far.
 	}
-	var taken bool
-	p.view(func(tx store.ReadTx) { taken = isTaken(tx, b, former) })
+	taken := p.read(func(tx store.ReadTx) bool { return isTaken(tx, b, former) })
 	switch outcome := b.Outcome(); {
 	case b.HasFiles() && !taken:
 		if outcome == project.BindUploadOffered && mayWrite(p.Services, b) {

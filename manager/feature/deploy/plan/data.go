@@ -58,8 +58,7 @@ func (p *planner) foreign(kind, name string) error {
 
 func (p *planner) planNetworks(ctx context.Context) error {
 	for _, want := range p.Networks {
-		var have *store.Network
-		p.view(func(tx store.ReadTx) { have = tx.NetworkByName(want.Name) })
+		have := p.read(func(tx store.ReadTx) *store.Network { return tx.NetworkByName(want.Name) })
 		switch {
 		case have == nil:
 			created, err := p.control.CreateNetwork(ctx, &api.CreateRequest{SpecJson: ledger.Encode(want)})

@@ -14,7 +14,7 @@ import (
 )
 
 // checkDatabaseServers must run before planTasks, while the view has the services as they are deployed.
-func (p *planner) checkDatabaseServers(context.Context) (refusal error) {
+func (p *planner) checkDatabaseServers(context.Context) error {
 	if p.Intent == project.IntentRollback {
 		return nil // A rollback is never refused: see failureOfLockedOut.
 	}
@@ -23,6 +23,5 @@ func (p *planner) checkDatabaseServers(context.Context) (refusal error) {
 	for _, st := range p.rec.Steps {
 		next[st.Name] = p.target.Services[st.Name].Spec
 	}
-	p.view(func(tx store.ReadTx) { refusal = volumes.CheckServers(tx, placement.Fits, next) })
-	return refusal
+	return p.read(func(tx store.ReadTx) error { return volumes.CheckServers(tx, placement.Fits, next) })
 }

@@ -33,9 +33,8 @@ type File struct {
 }
 
 // files returns those of the stack by the names of their secrets.
-func (p *planner) files() (all map[string]File) {
-	p.view(func(tx store.ReadTx) { all = StoredFiles(tx, p.Stack) })
-	return all
+func (p *planner) files() map[string]File {
+	return p.read(func(tx store.ReadTx) map[string]File { return StoredFiles(tx, p.Stack) })
 }
 
 func StoredFiles(tx store.ReadTx, stack string) map[string]File {

@@ -99,11 +99,10 @@ func (p *planner) planLateReadOnly(ctx context.Context, b project.Bind) error {
 }
 
 // hasReportedData reports whether the volume catalog knows of files at the path of a bind.
-func (p *planner) hasReportedData(b project.Bind) (hasData bool) {
+func (p *planner) hasReportedData(b project.Bind) bool {
 	// Empty ends as soon as a task has the folder, even if none writes there.
 	hasFiles := func(cp *volumes.Copy) bool { return !cp.Empty && !cp.EmptyFolder && cp.State != volume.New }
-	p.view(func(tx store.ReadTx) { hasData = slices.ContainsFunc(volumes.Open(tx, nil).Data(b.Source), hasFiles) })
-	return hasData
+	return p.read(func(tx store.ReadTx) bool { return slices.ContainsFunc(volumes.Open(tx, nil).Data(b.Source), hasFiles) })
 }
 
 // nodesThatHad returns the nodes on which tasks bind a path, or have bound it. A service without tasks counts for all that it may get.

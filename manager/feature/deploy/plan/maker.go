@@ -1,3 +1,5 @@
+// Package plan turns a request into the steps of a deploy, on a copy of the store.
+// See DESIGN.md.
 package plan
 
 import (

@@ -55,12 +55,11 @@ func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 }
 
 // hadBind reports whether the stack has the path of a bind, or had it before its removal.
-func (p *planner) hadBind(b project.Bind, former mount.Mount) (had bool) {
+func (p *planner) hadBind(b project.Bind, former mount.Mount) bool {
 	if former.Source != "" {
 		return former.Source == b.Source
 	}
-	p.view(func(tx store.ReadTx) { had = bindsPath(p.former(tx), b.Source) })
-	return had
+	return p.read(func(tx store.ReadTx) bool { return bindsPath(p.former(tx), b.Source) })
 }
 
 // localFiles returns what the client has at the path of a bind.

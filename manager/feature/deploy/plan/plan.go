@@ -166,6 +166,12 @@ func (p *planner) view(f func(store.ReadTx)) {
 	}
 }
 
+// read returns one value from the copy of the cluster.
+func (p *planner) read[T any](get func(store.ReadTx) T) (value T) {
+	p.view(func(tx store.ReadTx) { value = get(tx) })
+	return value
+}
+
 func (p *planner) run(ctx context.Context) error {
 	req := p.Request
 	p.view(func(tx store.ReadTx) {
@@ -210,7 +216,7 @@ func (p *planner) run(ctx context.Context) error {
 		return err
 	}
 	p.rankNotices()
-	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
+	p.plan.Digest = p.read(p.digest)
 	return nil
 }
 
@@ -222,7 +228,7 @@ func (p *planner) runParts(ctx context.Context, parts ...func(context.Context) e
 			return err
 		}
 	}
-	p.view(func(tx store.ReadTx) { p.hidden = p.confidential(tx) })
+	p.hidden = p.read(p.confidential)
 	return nil
 }
 
