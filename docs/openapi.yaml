@@ -3797,6 +3797,9 @@ components:
         Allow:
           description: 'Allow is the name that lifts the refusal, if it can be lifted: see Risk.'
           type: string
+        Code:
+          description: Code names the rule behind such a refusal.
+          type: string
         Refuses:
           description: Refuses marks the reason for which managers will not apply the plan.
           type: boolean
@@ -4146,6 +4149,9 @@ components:
       properties:
         Cause:
           description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
+          type: string
+        Code:
+          description: Code is empty from a client of 0.16.0.
           type: string
         Fix:
           description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.

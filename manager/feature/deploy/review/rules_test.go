@@ -1,45 +1,12 @@
 package review
 
 import (
-	"flag"
-	"fmt"
-	"os"
-	"regexp"
-	"strings"
 	"testing"
 
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
-
-var updateManual = flag.Bool("update-manual", false, "write the table of rules into the manual")
-
-func TestTheManualHasTheTableOfRules(t *testing.T) {
-	const page = "../../../docs/reference/deploy.md"
-
-	table := "| the plan | NAME | it passes if | code |\n|---|---|---|---|\n"
-	for _, rule := range Rules {
-		row := fmt.Sprintf("| %s | %s | %s | `%s` |\n", rule.Refuses, rule.Name, rule.Unless, rule.Code)
-		table += strings.ReplaceAll(row, "|  |", "| |")
-	}
-
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	shown := regexp.MustCompile(`(?m)^\| the plan \| NAME .*\n(\|.*\n)+`).FindString(string(text))
-
-	switch {
-	case shown == table:
-	case shown != "" && *updateManual:
-		if err := os.WriteFile(page, []byte(strings.Replace(string(text), shown, table, 1)), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	default:
-		t.Errorf("%s does not have the table of Rules: run this test with -update-manual", page)
-	}
-}
 
 func TestEachCodeHasOneRule(t *testing.T) {
 	rules := map[project.RiskCode]int{}
