@@ -37,6 +37,8 @@ var leaves = []string{
 	"skein/runtime/diskfault", "skein/runtime/shellquote", "skein/runtime/packed",
 }
 
+const deploys = "skein/manager/feature/deploy"
+
 var rules = []rule{
 	{pkg: "scheduler/...", deny: []string{"ours", "os", "net", "net/...", "io/ioutil"}, allow: []string{"skein/scheduler/...", "net/netip"},
 		why: "a pure library: fuzzed, benchmarked and read alone"},
@@ -62,6 +64,12 @@ var rules = []rule{
 	{pkg: "...", except: []string{"manager/store"}, deny: []string{"skein/manager/store/tasktable"}, why: "tasks are read and changed through the store, which locks and logs"},
 	{pkg: "...", except: []string{"manager", "manager/feature/...", "test/..."}, deny: []string{"skein/manager/feature/..."},
 		allow: []string{"skein/manager/feature"}, why: "features stand on the core; what the core reads of them lies beside the store"},
+	{pkg: "manager/feature/deploy/ledger", deny: []string{deploys + "/..."}, why: "what is stored knows nothing of how it comes about"},
+	{pkg: "manager/feature/deploy/review", deny: []string{deploys, deploys + "/plan", deploys + "/drive", "skein/manager/control"},
+		why: "it judges a finished plan, and writes nothing"},
+	{pkg: "manager/feature/deploy/drive", deny: []string{deploys + "/..."}, allow: []string{deploys + "/ledger"},
+		why: "a new leader has only what is stored to go on with"},
+	{pkg: "manager/feature/deploy/plan", deny: []string{deploys, deploys + "/drive"}, why: "a plan ends where the deploy begins"},
 	{pkg: "agent/...", deny: []string{"skein/manager/..."}, allow: []string{"skein/manager/api/..."}, why: "agents and managers meet only through the API"},
 	{pkg: "agent/...", except: []string{"agent/engine/...", "agent/images"}, deny: []string{"skein/runtime/...", "skein/overlay/..."},
 		why: "the container engine and the images of the node compose them; the rest can be simulated"},
