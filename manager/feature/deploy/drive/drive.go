@@ -1,3 +1,5 @@
+// Package drive takes a stored deploy to its verdict, one pass at a time.
+// See DESIGN.md.
 package drive
 
 import (

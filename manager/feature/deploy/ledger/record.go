@@ -1,3 +1,5 @@
+// Package ledger has what is stored about a stack: the records of its deploys, their revisions, and what a rollback returns to.
+// See DESIGN.md.
 package ledger
 
 import (

@@ -1,3 +1,5 @@
+// Package review judges a plan by one list of rules, and writes nothing.
+// See DESIGN.md.
 package review
 
 import (

@@ -1,6 +1,5 @@
-// This file finds the services and replicas of a Compose project that share local volumes or paths of the project, and has them run
-// on one node. Elsewhere each would get an empty one of the same name.
-
+// Package volumegroup finds the services and replicas of a Compose project that share local volumes or paths of the project, and has
+// them run on one node. Elsewhere each would get an empty one of the same name.
 package volumegroup
 
 import (
