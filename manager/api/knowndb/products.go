@@ -45,7 +45,7 @@ var products = []Product{
 		Layouts: []Layout{
 			{Repositories: []string{"mysql", "mariadb"}, Directory: "/var/lib/mysql"},
 			{Repositories: bitnami("mysql"), Directory: "/bitnami/mysql/data"},
-			{Repositories: bitnami("mariadb"), Directory: "/bitnami/mariadb/data"},
+			{Repositories: bitnami("mariadb", "mariadb-galera"), Directory: "/bitnami/mariadb/data"},
 		},
 		Programs:         []string{"mysqld", "mariadbd"},
 		Clients:          []string{"mysql", "mysqldump", "mysqladmin", "mariadb", "mariadb-dump", "mariadb-admin", "mariadb-backup", "mariabackup"},
@@ -84,16 +84,9 @@ var products = []Product{
 					Password: Setting{Variables: []string{"MONGODB_INITDB_ROOT_PASSWORD", "MONGO_INITDB_ROOT_PASSWORD"}},
 				},
 			},
-			{
-				Repositories: bitnami("mongodb"),
-				Directory:    "/bitnami/mongodb/data",
-				OwnLogin: &Login{
-					User:         Setting{Variables: []string{"MONGODB_USERNAME"}},
-					Database:     Setting{Variables: []string{"MONGODB_DATABASE"}},
-					Password:     Setting{Variables: []string{"MONGODB_PASSWORD"}},
-					RootPassword: Setting{Variables: []string{"MONGODB_ROOT_PASSWORD"}},
-				},
-			},
+			{Repositories: bitnami("mongodb"), Directory: "/bitnami/mongodb/data", OwnLogin: &bitnamiMongoLogin},
+			// This image also runs the router mongos, which has no data and may have plain replicas. So it gets no Directory.
+			{Repositories: bitnami("mongodb-sharded"), OwnLogin: &bitnamiMongoLogin},
 		},
 		Programs:         []string{"mongod"},
 		Clients:          []string{"mongo", "mongosh", "mongos", "mongodump", "mongorestore", "mongoexport", "mongoimport"},
@@ -159,11 +152,11 @@ var products = []Product{
 		Layouts: []Layout{
 			{Repositories: []string{"redis", "valkey"}, Directory: "/data"},
 			{
-				Repositories: bitnami("redis"),
+				Repositories: bitnami("redis", "redis-cluster"),
 				Directory:    "/bitnami/redis/data", DirectoryVariable: "REDIS_DATA_DIR", PersistsUnless: "REDIS_AOF_ENABLED",
 			},
 			{
-				Repositories: bitnami("valkey"),
+				Repositories: bitnami("valkey", "valkey-cluster"),
 				Directory:    "/bitnami/valkey/data", DirectoryVariable: "VALKEY_DATA_DIR", PersistsUnless: "VALKEY_AOF_ENABLED",
 			},
 		},
@@ -264,6 +257,13 @@ var products = []Product{
 	{Name: "PgBouncer", Kind: Tool, PrivatePorts: []uint32{6432}},
 	{Name: "Redis Sentinel", Kind: Tool, PrivatePorts: []uint32{26379}},
 	{Name: "Mailpit", Kind: Tool, PrivatePorts: []uint32{8025}}, // Its page shows all mail.
+}
+
+var bitnamiMongoLogin = Login{
+	User:         Setting{Variables: []string{"MONGODB_USERNAME"}},
+	Database:     Setting{Variables: []string{"MONGODB_DATABASE"}},
+	Password:     Setting{Variables: []string{"MONGODB_PASSWORD"}},
+	RootPassword: Setting{Variables: []string{"MONGODB_ROOT_PASSWORD"}},
 }
 
 // bitnami returns the repositories of some of Bitnami's images. It publishes each under several names.
