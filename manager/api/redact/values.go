@@ -36,6 +36,7 @@ type Values struct {
 	ofTasks []string // the passwords and secrets of tasks, which no public name excuses
 	finders *finders
 
+	variables      map[string]bool // the names of variables, which are public too
 	plainWords     map[string]bool // values of variables that were left out of Confidential
 	templates      []Template
 	knownTemplates map[string]bool
@@ -50,6 +51,8 @@ func (v *Values) AddVariables(variables map[string]string) {
 		v.plainWords = map[string]bool{}
 	}
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		v.addVariableName(name)
+
 		switch value := variables[name]; {
 		case len(value) < minValue:
 		case isPlainWord(name, value):
@@ -58,6 +61,14 @@ func (v *Values) AddVariables(variables map[string]string) {
 			v.Confidential = append(v.Confidential, value)
 		}
 	}
+}
+
+// addVariableName keeps advice such as "--allow BASIC_AUTH_USER_INFO" usable, although another variable has the value USER_INFO.
+func (v *Values) addVariableName(name string) {
+	if v.variables == nil {
+		v.variables = map[string]bool{}
+	}
+	v.variables[name] = true
 }
 
 // AddEarlier adds values whose names are no longer known, as the oldest. It comes after AddVariables, since earlier releases have
@@ -106,6 +117,11 @@ func (v *Values) AddPublic(spec *swarm.ServiceSpec) {
 	}
 	v.Public = append(v.Public, namesOfImage(container.Image)...)
 	v.Public = append(v.Public, container.Hostname, container.Dir)
+	for _, variable := range container.Env {
+		if name, _, hasValue := strings.Cut(variable, "="); hasValue {
+			v.addVariableName(name)
+		}
+	}
 	for _, mount := range container.Mounts {
 		v.Public = append(v.Public, mount.Source, mount.Target)
 	}
@@ -218,12 +234,21 @@ func (v *Values) compiled() *finders {
 		for _, value := range distinct(v.Confidential) {
 			forms = append(forms, spellings(value)...)
 		}
-		v.finders = &finders{confidential: newFinder(forms), public: v.publicFinder(), ofTasks: newFinder(v.ofTasks)}
+		v.finders = &finders{confidential: newFinder(forms), ofTasks: newFinder(v.ofTasks)}
+		v.finders.public = v.publicFinder()
 	}
 	return v.finders
 }
 
 // publicFinder leaves out names that are too short to hold a value, or several in a row could cover one.
 func (v *Values) publicFinder() finder {
-	return newFinder(slices.DeleteFunc(distinct(v.Public), func(name string) bool { return len(name) < minValue }))
+	names := slices.DeleteFunc(distinct(v.Public), func(name string) bool { return len(name) < minValue })
+
+	// A stack may have thousands of variables, and hardly any has a value in its name.
+	for name := range v.variables {
+		if len(v.finders.confidential.find(name)) > 0 {
+			names = append(names, name)
+		}
+	}
+	return newFinder(names)
 }

@@ -43,6 +43,27 @@ func TestValuesInText(t *testing.T) {
 	}
 }
 
+func TestAMessageKeepsTheNamesOfVariables(t *testing.T) {
+	for _, test := range []struct{ name, marked string }{
+		{"a value is a part of the name", "--allow AUTH_USER_INFO"},
+		{"a value is all of the name", "--allow MAIL_API_KEY"},
+		{"only the file has the name", "--allow PROXY_USER_INFO"},
+		{"the value stands elsewhere", `"«USER_INFO»" and OTHER_«USER_INFO»`},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			values := &Values{}
+			values.AddVariables(map[string]string{"SOURCE": "USER_INFO", "AUTH_USER_INFO": "a:b", "READ": "MAIL_API_KEY", "MAIL_API_KEY": ""})
+			container := &swarm.ContainerSpec{Env: []string{"PROXY_USER_INFO=c:d"}}
+			values.AddPublic(&swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: container}})
+
+			plain, want := split(test.marked)
+			if got := values.Message(plain); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}
+
 func TestARefusalThatCutsAValue(t *testing.T) {
 	quoted := strings.Repeat("x", 50) + "correct horse staple"
 	err := shopValues().Error(errkind.Invalid(`%.60q is not "correct"`, quoted))

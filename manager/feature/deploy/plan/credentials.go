@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"sync"
 
 	"skein/manager/api/jsondiff"
@@ -63,6 +64,14 @@ func (m *Maker) hideInRefusal(req *Request, refusal error) error {
 	var values *redact.Values
 	if err := m.Store.View(func(tx store.ReadTx) { values = req.confidential(tx) }); err != nil {
 		return err
+	}
+	return hideValues(values, refusal)
+}
+
+// hideValues keeps the names that "skein preview allow" needs, such as file:config/prod.yml although a variable has that path.
+func hideValues(values *redact.Values, refusal error) error {
+	if leaks, isLeak := errors.AsType[leaksError](refusal); isLeak {
+		values.Public = append(values.Public, leaks.sources...)
 	}
 	return values.Error(refusal)
 }

@@ -60,15 +60,26 @@ func (p *planner) checkPreviewCredentials(context.Context) error {
 	return nil
 }
 
+// leaksError is the refusal of a preview that would get production's credentials.
+type leaksError struct {
+	error
+	sources []string // the names by which they can be allowed
+}
+
+func (e leaksError) Unwrap() error { return e.error }
+
 func errLeaks(stack, of string, servicesBySource map[string][]string) error {
+	sources := ledger.SortedKeys(servicesBySource)
 	var list strings.Builder
-	for _, source := range ledger.SortedKeys(servicesBySource) {
+	for _, source := range sources {
 		fmt.Fprintf(&list, "  %s, in %.300s\n", source, strings.Join(servicesBySource[source], ", "))
 	}
-	return errkind.Invalid("preview %s would get production's credentials for something outside it, so nothing was deployed:\n%s"+
+
+	err := errkind.Invalid("preview %s would get production's credentials for something outside it, so nothing was deployed:\n%s"+
 		"Give previews their own values, as with: skein env set --previews --stack %s NAME=VALUE\n"+
 		"Or somebody who may deploy %[3]s allows it for all its previews: skein preview allow %[3]s %s",
-		stack, list.String(), of, shellquote.Words(ledger.SortedKeys(servicesBySource)))
+		stack, list.String(), of, shellquote.Words(sources))
+	return leaksError{err, sources}
 }
 
 // allowedSources returns the sources whose values a preview may share with production.
