@@ -71,9 +71,8 @@ func (r reading) grade(value string) Grade {
 	}
 
 	look := lookOf(value)
-	isPIN := r.strength == strong && look == smallNumber && len(value) == 4
 	switch {
-	case look >= r.strength.certainFrom(), isPIN:
+	case look >= r.strength.certainFrom():
 		return GradeCredential
 	case look <= duration && (r.isProperty || r.strength == weak):
 		return GradeSetting
@@ -120,7 +119,7 @@ type look int
 const (
 	smallNumber look = iota
 	duration
-	readable // a short word, a number, a host, an email address or a sentence
+	readable // plain words, a number, a host, an email address or a sentence
 	arbitrary
 	generated
 	beyondAll
@@ -129,7 +128,7 @@ const (
 // certainFrom returns the least look with which a value is certainly a credential.
 func (s strength) certainFrom() look {
 	return [...]look{
-		none: beyondAll, weak: beyondAll, hint: generated, likely: arbitrary, strong: readable, sure: duration, password: smallNumber,
+		none: beyondAll, weak: beyondAll, hint: generated, likely: arbitrary, sure: duration, password: smallNumber,
 	}[s]
 }
 
@@ -137,7 +136,7 @@ func (s strength) certainFrom() look {
 var forms = sync.OnceValue(func() (f struct {
 	smallNumber, duration, readable  *regexp.Regexp
 	path, url, plainURL, oneKey, jwt *regexp.Regexp
-	token, uuid                      *regexp.Regexp
+	token, uuid, terms, passphrase   *regexp.Regexp
 }) {
 	f.smallNumber = regexp.MustCompile(`^\d{1,4}$`)
 	f.duration = regexp.MustCompile(`^(?:\d{1,6}(?:\.\d{1,2})? ?(?:ms|[smhdwy]|(?:sec|second|min|minute|hr|hour|day|week|month|year)s?)){1,3}$`)
@@ -145,6 +144,11 @@ var forms = sync.OnceValue(func() (f struct {
 		`|[A-Z_]{1,12}|[a-z_]{1,12}|[a-z]{0,8}[A-Z][a-z]{1,8}` +
 		`|(?:[a-z.-]+@)?(?:[a-z-]+\.)+[a-z]{2,6}(?::\d{2,5})?` +
 		`|\p{Lu}\p{Ll}*(?:[ ,]+\pL+)+[.!?]?)$`)
+
+	// A term has few letters if it has digits too: md5, sha256 and 250k are terms, and hunter2 and admin123 are not.
+	const term = `(?:[a-z]{1,14}|[a-z]{1,3}\d{1,3}|\d{1,4}[a-z]{0,2}|x?oauth2)`
+	f.terms = regexp.MustCompile(`^` + term + `(?:[_,-]` + term + `)*$`)
+	f.passphrase = regexp.MustCompile(`^[a-z]+(?:-[a-z]+){2,}$`)
 
 	f.path = regexp.MustCompile(`^\.?(?:/[a-z0-9_.-]+)+$`) // A key in base64 may begin with a slash too, but has capitals.
 	f.url = regexp.MustCompile(`^[a-zA-Z][\w+.-]*://\S*$`)
@@ -165,10 +169,18 @@ func lookOf(value string) look {
 		return duration
 	case isGenerated(value):
 		return generated
-	case forms().readable.MatchString(value):
+	case forms().readable.MatchString(value), isChoice(value):
 		return readable
 	}
 	return arbitrary
+}
+
+// isChoice reports whether a value is written as programs name their options: cram_md5, SCRAM-SHA-256 or client_credentials.
+// Three words with hyphens are how password managers write a passphrase.
+func isChoice(value string) bool {
+	lower := strings.ToLower(value)
+	isOneCase := value == lower || value == strings.ToUpper(value)
+	return isOneCase && forms().terms.MatchString(lower) && !forms().passphrase.MatchString(lower)
 }
 
 // isGenerated reports whether a text has a part that no person would type. Argon2PasswordHasher and eu-central-1 have none.

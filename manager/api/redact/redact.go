@@ -48,6 +48,7 @@ var patterns = sync.OnceValue(func() (p struct {
 		regexp.MustCompile(`://[^\s:/@]*:((?:\d*[^\s\d/]|/)\S*|\d+)@`), // but not http://host:8080/a@b
 		regexp.MustCompile(`://([\w-]{16,})@`),
 		regexp.MustCompile(`\w:(\S+)@(?:tcp|unix)\(`),
+		regexp.MustCompile(`\bjdbc(?::\w+)+:[^\s:/@]+/([^/\s]\S*)@`), // jdbc:oracle:thin:USER/PASSWORD@HOST
 		regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+)`),
 		regexp.MustCompile(`(?:hooks\.slack\.com/services|discord\.com/api/webhooks)/([\w/-]+)`),
 		regexp.MustCompile(`\b((?:gh[pousr]_|github_pat_|glpat-|xox[abp]-|[sr]k_live_|sk-|SWMTKN-|SWMKEY-)[\w+/-]{20,}|` + jwt + `)`),

@@ -23,6 +23,7 @@ func TestText(t *testing.T) {
 	for _, marked := range []string{
 		"postgres://shop:«hunter2»@db:5432/shop", "redis://:«p@ss/word»@cache", "amqp://a:«1234»@mq", "amqp://a:«12ab»@mq", "http://host:8080/a@b", "ssh://git@host/repo",
 		"https://«0123456789abcdef0123»@sentry.example/1", "shop:«hunter2»@tcp(db:3306)/shop", "registry:5000/app@sha256:0123",
+		"jdbc:oracle:thin:scott/«tiger»@db:1521/X",
 		"host=db password=«a,b;c» sslmode=off", "Server=db;Pwd=«hunter2»", "addr=nas,username=ann,password=«hunter2»", "https://a.example/?x=1&token=«abc»",
 		`{"user":"ann","apiKey": «"a b"»}`, "rails['smtp_password'] = «'a b'»", "db:\n  password: «hunter2»\n  user: ann",
 		"redis-server --requirepass «hunter2» --port 1", "app --password-stdin x --token-file /x --auth --port 1", "curl -H Authorization: Bearer «abc» url",

@@ -14,8 +14,7 @@ const (
 	none     strength = iota
 	weak              // no value is certain, as under CACHE_KEY
 	hint              // a generated value is, as under WEBHOOK_ID
-	likely            // all but a plain word or a number, as under API_KEY_OPENAI
-	strong            // all but a duration or a number of up to three digits, as under MAIL_PASSWORD_SUPPORT
+	likely            // all but plain words and numbers, as under API_KEY_OPENAI
 	sure              // all but a small number, as under STRIPE_KEY
 	password          // every value, as under DB_PASSWORD
 )
@@ -29,18 +28,21 @@ type word struct {
 	isShort bool
 	// coversURL marks a word under which the path of a URL may be the credential.
 	coversURL bool
+	// isCarrier marks a word that names no credential, but something that may carry one. It raises no suspicion, so a plan shows
+	// LICENSE=MIT and ALLOWED_HEADERS=Content-Type.
+	isCarrier bool
 }
 
 // credentialWords are tried in order, and each takes its letters out of the name. So a word stands before those that it contains.
 var credentialWords = []word{
 	{text: "KEY_BASE", last: sure, inner: hint, isShort: true},
-	{text: "PASSWORDS", last: strong, inner: strong},
-	{text: "PASSWORD", last: password, inner: strong},
-	{text: "PASSWD", last: password, inner: strong},
-	{text: "PASSPHRASE", last: password, inner: strong},
-	{text: "SECRET_KEY", last: password, inner: strong},
-	{text: "SECRET", last: password, inner: strong, coversURL: true},
-	{text: "PRIVATE_KEY", last: password, inner: strong},
+	{text: "PASSWORDS", last: likely, inner: likely},
+	{text: "PASSWORD", last: password, inner: likely},
+	{text: "PASSWD", last: password, inner: likely},
+	{text: "PASSPHRASE", last: password, inner: likely},
+	{text: "SECRET_KEY", last: password, inner: likely},
+	{text: "SECRET", last: password, inner: likely, coversURL: true},
+	{text: "PRIVATE_KEY", last: password, inner: likely},
 	{text: "API_KEY", last: sure, inner: likely},
 	{text: "ACCESS_KEY", last: sure, inner: likely},
 	{text: "TOKENIZER", last: hint, inner: hint},
@@ -73,6 +75,12 @@ var credentialWords = []word{
 	{text: "SALT", last: likely, inner: hint, isShort: true},
 	{text: "SIGNATURE", last: hint, inner: hint, isShort: true},
 	{text: "_SIG", last: hint, isShort: true},
+
+	{text: "HOOK", last: hint, inner: hint, isCarrier: true, coversURL: true},
+	{text: "HEADERS", last: hint, isCarrier: true},
+	{text: "HEADER", last: hint, isCarrier: true},
+	{text: "LICENSE", last: hint, inner: hint, isCarrier: true},
+	{text: "LICENCE", last: hint, inner: hint, isCarrier: true},
 }
 
 // limits are words that weaken a whole name, unless it speaks of a password or a secret too.
@@ -139,9 +147,11 @@ func readName(name string) reading {
 				s = min(s, limit)
 			}
 			r.strength = max(r.strength, s)
-			r.isSuspect = r.isSuspect || !w.isShort || after == ""
-			r.isProperty = r.isProperty && hasProperty(after)
 			r.coversURL = r.coversURL || w.coversURL
+			if !w.isCarrier {
+				r.isSuspect = r.isSuspect || !w.isShort || after == ""
+				r.isProperty = r.isProperty && hasProperty(after)
+			}
 		}
 	}
 	return r
@@ -241,6 +251,7 @@ func namePattern() string {
 		text, needsBorder := strings.CutPrefix(w.text, "_")
 		text = strings.ReplaceAll(text, "_", ".?")
 		switch {
+		case w.isCarrier: // The credentials in headers={"token": …} are found by their own names.
 		case !w.isShort:
 			anywhere = append(anywhere, text)
 		case needsBorder:

@@ -16,13 +16,14 @@ import (
 
 // patterns are compiled at their first use, so that no command starts slower for them.
 var patterns = sync.OnceValue(func() (p struct {
-	assignment, reference, url, token, noHost      *regexp.Regexp // of text
-	password, ownKey, ownSeed, ofData, ofStructure *regexp.Regexp // of names
+	assignment, reference, url, jdbc, token, noHost *regexp.Regexp // of text
+	password, ownKey, ownSeed, ofData, ofStructure  *regexp.Regexp // of names
 }) {
 	p.assignment = regexp.MustCompile(`(?:define\(\s*["'](\w+)["'],|([A-Za-z][\w.-]*)(?:["'\]]*[ \t]*=>?|["']:|:[ \t]))` +
 		`[ \t]*(?:"([^"\n]*)"|'([^'\n]*)'|([^\s"'=;,{\[][^\s"';,]*))`)
 	p.reference = regexp.MustCompile("^(\\$[A-Za-z_]\\w*$|\\$\\w*[({]|[{<`]|%[({s]|%env|!\\w+$)")
 	p.url = regexp.MustCompile(`([a-zA-Z][\w+.-]*)://(?:([^\s:/@"']*)(?::([^\s"',]*))?@)?([^\s/?"',;<>]*)[^\s"',;<>]*`)
+	p.jdbc = regexp.MustCompile(`\bjdbc(?::\w+)+:[^\s:/@]+/([^/\s]\S*)@(?:\w*:?//)?([^\s/?"',;]*)`) // jdbc:oracle:thin:USER/PASSWORD@HOST:PORT:SID
 	p.token = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.+?-----|\w+:\S+@tcp\(([^)]*)\)|\b[a-zA-Z]{2,6}[_-][\w-]{20,200}`)
 	p.noHost = regexp.MustCompile(`(?i:^(|true|false|yes|no|on|off|none|null|\d{1,4})$)|^\.?(/[a-z0-9_.-]+)+$`)
 
@@ -33,7 +34,7 @@ var patterns = sync.OnceValue(func() (p struct {
 	// WordPress, Strapi, Laravel, Django and Rails sign or encrypt with these.
 	p.ownSeed = regexp.MustCompile(`SALT$|^APP_(PREVIOUS_)?KEYS$|SECRET_KEY_FALLBACKS$|ENCRYPTION_PRIMARY_KEY$`)
 	p.ofData = regexp.MustCompile(`(DATABASE|DB)_UR[LI]$|DSN$`)
-	p.ofStructure = regexp.MustCompile(`(^|[^_])KEYS?$|^SIG(NATURE)?$`)
+	p.ofStructure = regexp.MustCompile(`(^|[^_])(KEY|HOOK|HEADER)S?$|^SIG(NATURE)?$`)
 	return p
 })
 
@@ -105,6 +106,14 @@ func (s Stack) credentialsOfURLs(set setting) map[string]reach {
 		case isDataURL(set.name, scheme), redact.GradeOf(set.name, whole) == redact.GradeCredential:
 			// The URL has a token, or is that of a database which lets in whoever knows its address.
 			found[whole] = outside
+		}
+	}
+
+	for _, m := range patterns().jdbc.FindAllStringSubmatch(set.value, -1) {
+		password, address := m[1], m[2]
+		host, _, _ := strings.Cut(address, ":")
+		if !isReference(password) && !isReference(host) && s.reachOfHost(host) == outside {
+			found[password] = outside
 		}
 	}
 	return found
