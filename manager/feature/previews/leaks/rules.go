@@ -17,6 +17,7 @@ import (
 // patterns are compiled at their first use, so that no command starts slower for them.
 var patterns = sync.OnceValue(func() (p struct {
 	assignment, reference, url, jdbc, token, noHost *regexp.Regexp // of text
+	version                                         *regexp.Regexp // of values
 	password, ownKey, ownSeed, ofData, ofStructure  *regexp.Regexp // of names
 }) {
 	p.assignment = regexp.MustCompile(`(?:define\(\s*["'](\w+)["'],|([A-Za-z][\w.-]*)(?:["'\]]*[ \t]*=>?|["']:|:[ \t]))` +
@@ -25,6 +26,7 @@ var patterns = sync.OnceValue(func() (p struct {
 	p.url = regexp.MustCompile(`([a-zA-Z][\w+.-]*)://(?:([^\s:/@"']*)(?::([^\s"',]*))?@)?([^\s/?"',;<>]*)[^\s"',;<>]*`)
 	p.jdbc = regexp.MustCompile(`\bjdbc(?::\w+)+:[^\s:/@]+/([^/\s]\S*)@(?:\w*:?//)?([^\s/?"',;]*)`) // jdbc:oracle:thin:USER/PASSWORD@HOST:PORT:SID
 	p.token = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.+?-----|\w+:\S+@tcp\(([^)]*)\)|\b[a-zA-Z]{2,6}[_-][\w-]{20,200}`)
+	p.version = regexp.MustCompile(`^(npm:)?[~^>=]*\d+\.\d+\.\d`)
 	p.noHost = regexp.MustCompile(`(?i:^(|true|false|yes|no|on|off|none|null|\d{1,4})$)|^\.?(/[a-z0-9_.-]+)+$`)
 
 	// A password belongs to the address beside it. A token does not.
@@ -69,7 +71,7 @@ func (set setting) isCredential() bool {
 		return false
 	case set.secret: // It is taken for a token, even if its name says nothing.
 		return redact.GradeOf(set.name+"_TOKEN", set.value) == redact.GradeCredential
-	case set.name == "", set.isOfStructure():
+	case set.name == "", set.isOfStructure(), set.isDependency():
 		return false
 	}
 	return redact.GradeOf(set.name, set.value) == redact.GradeCredential && redact.Field("Env."+set.name, set.value) == redact.Hidden
@@ -78,8 +80,18 @@ func (set setting) isCredential() bool {
 // isOfStructure reports whether a file names a part of its data, as key, sig and storageKey do in JSON and in code. Names such as apiKey,
 // which make a credential of any word, are not meant.
 func (set setting) isOfStructure() bool {
-	isInFile := strings.HasPrefix(set.source, "file:") || strings.HasPrefix(set.source, "config:")
-	return isInFile && patterns().ofStructure.MatchString(set.name) && redact.GradeOf(set.name, "word") != redact.GradeCredential
+	return set.isInFile() && patterns().ofStructure.MatchString(set.name) && redact.GradeOf(set.name, "word") != redact.GradeCredential
+}
+
+// isDependency reports whether a file gives the version of a package whose name ends like a password's, as "minipass": "^7.1.2" does in
+// most of npm's lock files.
+func (set setting) isDependency() bool {
+	endsInPassByChance := strings.HasSuffix(set.name, "PASS") && !patterns().password.MatchString(set.name)
+	return set.isInFile() && endsInPassByChance && patterns().version.MatchString(set.value)
+}
+
+func (set setting) isInFile() bool {
+	return strings.HasPrefix(set.source, "file:") || strings.HasPrefix(set.source, "config:")
 }
 
 // isHost leaves out a bare HOST, which is often where the app listens.

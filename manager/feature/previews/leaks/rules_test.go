@@ -22,6 +22,7 @@ func TestOnlyCertainCredentialsAreRefused(t *testing.T) {
 		{"a JDBC login", env("A=jdbc:oracle:thin:scott/tiger@example.com:1521:X", "B=jdbc:oracle:thin:ann/lion@//example.com/X"), "A B"},
 		{"a flag", command("sync --api-key-eu " + random), "command:web"},
 		{"a line of a file", file("file:mail.env", "MODE=live\nMAIL_PASSWORD_SUPPORT=hunter4\n"), "file:mail.env"},
+		{"a joined name in a file", file("file:a.json", `{"smtpPass": "hunter4"}`), "file:a.json"},
 		{"a secret with the name of a salt", file("secret:salt", random), "secret:salt"},
 
 		{"settings", env("ACCESS_TOKEN_EXPIRES_IN=15m", "PASSWORD_MIN_LEN=12", "OAUTH_TOKEN_URL=https://example.com/token"), ""},
@@ -31,6 +32,7 @@ func TestOnlyCertainCredentialsAreRefused(t *testing.T) {
 		{"a public key", env("RECAPTCHA_SITE_KEY=" + random), ""},
 		{"a public key in a secret", file("secret:recaptcha_site_key", random), ""},
 		{"the keys of a file's data", file("file:a.json", `{"key": "a-b", "storageKey": "c-d", "sig": "`+random+`"}`), ""},
+		{"a package's version", file("file:package-lock.json", `{"minipass": "^5.0.0 || ^6.0.2", "fs-minipass": "3.0.3"}`), ""},
 		{"a setting in a file", file("file:postgresql.conf", "port = 5432\npassword_encryption = scram-sha-256\n"), ""},
 
 		{"a second password of its own database", env("DB_HOST=db", "DB_PASSWORD_READER=hunter4"), ""},
