@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"errors"
 	"fmt"
 	"os"
 
@@ -8,6 +9,8 @@ import (
 
 	"skein/cmd/cli/input"
 )
+
+const inputAdvice = "add -i to pass it on, or -i=false to leave it unread"
 
 // AddComposeHabits prepares exec or run for those who know them from Compose, which has -T and passes standard input on without -i.
 // Here the input stays unread, as with Docker: it may belong to the loop or the script around the command.
@@ -23,7 +26,17 @@ func AddComposeHabits(c *cobra.Command) {
 		}
 
 		choseStreams := cmd.Flags().Changed("interactive") || cmd.Flags().Changed("attach")
-		if !choseStreams && !warnOfUnreadInput(cmd) {
+		if choseStreams {
+			return run(cmd, args)
+		}
+
+		// "psql < dump.sql" would load nothing, and exit with 0. A detached command gets no input even with -i.
+		isDetached, _ := cmd.Flags().GetBool("detach") // Both commands have that flag.
+		if !isDetached && input.IsUntouchedFile(os.Stdin) {
+			return errors.New("the file on standard input would not reach the command, so nothing was run: " + inputAdvice)
+		}
+
+		if !warnOfUnreadInput(cmd) {
 			defer warnOfUnreadInput(cmd) // The writer of a pipe may be slow.
 		}
 		return run(cmd, args)
@@ -35,6 +48,6 @@ func warnOfUnreadInput(cmd *cobra.Command) (warned bool) {
 		return false
 	}
 
-	fmt.Fprintln(cmd.ErrOrStderr(), "warning: the data on standard input does not reach the command: add -i to pass it on, or -i=false if that is intended")
+	fmt.Fprintln(cmd.ErrOrStderr(), "warning: the data on standard input does not reach the command: "+inputAdvice)
 	return true
 }

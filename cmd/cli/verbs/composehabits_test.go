@@ -59,6 +59,52 @@ func TestComposeHabits(t *testing.T) {
 	}
 }
 
+func TestAnUntouchedFileNeedsAChoice(t *testing.T) {
+	for _, c := range []struct {
+		name, flags, content string
+		isPipe               bool
+		readBefore           int
+		refused              bool
+	}{
+		{name: "a dump", content: "dump", refused: true},
+		{name: "as in Compose", flags: "-T", content: "dump", refused: true},
+		{name: "with -i", flags: "-i", content: "dump"},
+		{name: "on purpose", flags: "-i=false", content: "dump"},
+		{name: "detached", flags: "-d", content: "dump"},
+		{name: "a loop has read a line", content: "a\nb\n", readBefore: 2},
+		{name: "an empty file"},
+		{name: "a pipe", isPipe: true, content: "dump"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			writer := replaceStdin(t, !c.isPipe)
+			writer.WriteString(c.content)
+			writer.Close()
+			os.Stdin.Read(make([]byte, c.readBefore))
+
+			ran := false
+			cmd := &cobra.Command{RunE: func(*cobra.Command, []string) error {
+				ran = true
+				return nil
+			}}
+			cmd.Flags().BoolP("interactive", "i", false, "")
+			cmd.Flags().BoolP("tty", "t", false, "")
+			cmd.Flags().BoolP("detach", "d", false, "")
+			AddComposeHabits(cmd)
+
+			cmd.SetErr(io.Discard)
+			cmd.SetOut(io.Discard)
+			cmd.SetArgs(strings.Fields(c.flags))
+			err := cmd.Execute()
+			if (err != nil) != c.refused || ran == c.refused {
+				t.Fatalf("got %v, and the command has run: %v", err, ran)
+			}
+			if c.refused && !strings.Contains(err.Error(), "add -i to pass it on, or -i=false") {
+				t.Errorf("the refusal lacks its fix: %v", err)
+			}
+		})
+	}
+}
+
 // replaceStdin returns the other end of a new standard input.
 func replaceStdin(t *testing.T, isFile bool) (writer *os.File) {
 	var reader *os.File
