@@ -236,7 +236,7 @@ func (t *safeTrial) gate(ctx context.Context) {
 		return
 	}
 
-	const refusal = "would start without its data"
+	const refusal = "may start without its data"
 	edit("v2", "empty")
 	t.measure("gate: all refused", safeRounds, func() time.Duration { return t.skein(ctx, "deploy", refusal) })
 	t.measure("gate: all refused, API, plan", safeRounds, t.planRequest(ctx, "plan", refusal))

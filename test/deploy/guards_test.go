@@ -107,7 +107,7 @@ volumes: {%[2]s: {}}
 
 	useVolume("two")
 	allow := " --allow " + name + "_one"
-	u.run("skein deploy --yes", 1, "would start without its data", "Nothing was changed", "skein deploy --yes"+allow)
+	u.run("skein deploy --yes", 1, "may start without its data", "Nothing was changed", "skein deploy --yes"+allow)
 	u.run("skein deploy --allow ${NAME}_two", 1, allow)
 	u.run("skein plan --format json", 1, `"Allow":"`+name+`_one"`)
 	u.run("skein stack deploy -c compose.yaml $NAME", 1, "skein stack deploy -c compose.yaml "+name+allow)

@@ -107,7 +107,7 @@ func (c *Change) replacementRisks(catalog *volumes.Catalog, svc *store.Service) 
 
 		risks = append(risks, project.Risk{
 			Name:  data.Name(),
-			Cause: fmt.Sprintf("service %s would start without its data: %s is in %s, and would be in %s", svc.Name, data.Path, data, other),
+			Cause: fmt.Sprintf("service %s may start without its data: %s is in %s, and would be in %s", svc.Name, data.Path, data, other),
 			Fix:   "Undo that change, or first restore a backup to the new place",
 		})
 	}
