@@ -27,11 +27,16 @@ func (r *reading) isExitedServer(culprit *store.Task) bool {
 	}
 
 	spec := r.svc.Spec
-	hasRoute := len(route.OfSpec(spec)) > 0
-	publishesPort := spec.EndpointSpec != nil && len(spec.EndpointSpec.Ports) > 0
 	hasReplicas := spec.Mode.Replicated != nil && r.Wanted > 1
 	oldTaskRuns := slices.ContainsFunc(r.tx.TasksByService(r.svc.Id), r.runs)
-	return hasRoute || publishesPort || exposesPort(spec) || hasReplicas || oldTaskRuns
+	return DeclaresServer(spec) || hasReplicas || oldTaskRuns
+}
+
+// DeclaresServer reports whether a spec has a route, or a published or exposed port.
+func DeclaresServer(spec *swarm.ServiceSpec) bool {
+	hasRoute := len(route.OfSpec(spec)) > 0
+	publishesPort := spec.EndpointSpec != nil && len(spec.EndpointSpec.Ports) > 0
+	return hasRoute || publishesPort || exposesPort(spec)
 }
 
 // exposesPort reports whether the service's file has the key expose.

@@ -98,6 +98,7 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 	review.NewEnvFiles = d.newEnvFiles
 	review.CheckoutCommit = d.checkoutCommit
 	review.LocalFiles = d.stack.localFiles
+	review.WritesRestartAlways = d.stack.writesRestartAlways
 	deployed := d.Before()
 
 	for _, b := range p.Binds {

@@ -50,3 +50,26 @@ func TestWhenTheVolumesOfAnImageMatter(t *testing.T) {
 		})
 	}
 }
+
+func TestWhichFilesWriteRestartAlways(t *testing.T) {
+	for _, test := range []struct {
+		name, key string
+		want      bool
+	}{
+		{name: "always", key: "restart: always", want: true},
+		{name: "unless-stopped", key: "restart: unless-stopped", want: true},
+		{name: "no key"},
+		{name: "no, as the manual advises for setup services", key: `restart: "no"`},
+		{name: "on-failure", key: "restart: on-failure"},
+		{name: "Swarm's key, whose default is any", key: "deploy: {restart_policy: {condition: any}}"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inDir(t, "a.yml", `services: {setup: {image: a}, web: {image: a, `+test.key+`}}`)
+			stack := must(must(Open(Input{Files: []string{"a.yml"}})).ReadCompose(t.Context(), "shop"))
+
+			if stack.writesRestartAlways != test.want {
+				t.Errorf("got %v", stack.writesRestartAlways)
+			}
+		})
+	}
+}

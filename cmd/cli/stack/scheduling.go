@@ -54,6 +54,9 @@ func (c *converter) restartPolicy() *swarm.RestartPolicy {
 	if p.MaximumRetryCount > 0 {
 		policy.MaxAttempts = new(uint64(p.MaximumRetryCount))
 	}
+	if policy.Condition == swarm.RestartPolicyConditionAny {
+		c.stack.writesRestartAlways = true
+	}
 	return policy
 }
 

@@ -54,6 +54,8 @@ type Stack struct {
 
 	withUpdateConfig, withRollbackConfig []string // services for which the files have that key
 
+	writesRestartAlways bool // see project.Review
+
 	maskingHooks []string // also those that are not enabled
 
 	repositories map[string]string // see project.Source.Repositories

@@ -46,6 +46,8 @@ type Review struct {
 	NewEnvFiles NewEnvFiles `json:",omitzero"`
 	// CheckoutCommit is the ID of the commit that a promotion has its files from. Its Source has the commit of the images.
 	CheckoutCommit string `json:",omitempty"`
+	// WritesRestartAlways says that some service has "restart: always" or "unless-stopped". New services without that key may then end.
+	WritesRestartAlways bool `json:",omitempty"`
 }
 
 // Query returns the review as the query of a request.

@@ -172,14 +172,17 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 		asHook(spec)
 	}
 	p.view(func(tx store.ReadTx) { yieldToProduction(tx, spec, have) })
-	awaited := func(s project.Service) bool { return s.DependsOn[spec.Name] == project.Completed }
-	if task.RestartPolicy == nil && slices.ContainsFunc(p.Services, awaited) { // by default it would be restarted for ever
-		task.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure}
-	}
-	if slices.ContainsFunc(p.Services, awaited) {
+
+	p.letEnd(spec, have)
+	awaitsEnd := func(s project.Service) bool { return s.DependsOn[spec.Name] == project.Completed }
+	if slices.ContainsFunc(p.Services, awaitsEnd) {
+		// By default it would be restarted for ever.
+		task.RestartPolicy = cmp.Or(task.RestartPolicy, &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure})
 		ignoreImageCheck(spec, have)
+	} else {
+		p.noteChosenRestart(spec)
 	}
-	letDataOnlyEnd(spec, have)
+
 	if have == nil && p.Intent != project.IntentRollback {
 		markForStableHostnames(spec)
 	}
