@@ -475,7 +475,7 @@ func (p *pass) deadline(unfinished []*ledger.Step) (deadline time.Time, missed s
 // longestPause is the longest allowedPause of the steps. limited is false if one of them may take any time.
 func (p *pass) longestPause(steps []*ledger.Step) (longest time.Duration, limited bool) {
 	for _, st := range steps {
-		if st.Patient {
+		if st.Patient || p.awaitsEndOfRunning(st) {
 			return 0, false
 		}
 		svc := p.service(st.Name)
@@ -486,6 +486,22 @@ func (p *pass) longestPause(steps []*ledger.Step) (longest time.Duration, limite
 		longest = max(longest, pause)
 	}
 	return longest, true
+}
+
+// awaitsEndOfRunning reports whether a step waits for running tasks to complete. A migration may take any time, also in a service that
+// was deployed before others waited for it, and so is no job.
+func (p *pass) awaitsEndOfRunning(st *ledger.Step) bool {
+	if st.State != project.Waiting {
+		return false
+	}
+
+	for name, condition := range st.After {
+		status := p.status[name]
+		if condition == project.Completed && status.Ready > status.Completed {
+			return true
+		}
+	}
+	return false
 }
 
 // allowedPause is how long a service may make no progress because of the delays and periods in its own spec.
