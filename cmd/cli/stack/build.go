@@ -178,6 +178,7 @@ func (d *Deployment) build(ctx context.Context, source *Source, b build) error {
 	}
 	for _, tag := range tags {
 		d.built[tagged(tag)] = b.Tags[0]
+		delete(d.lookedUp, tagged(tag)) // chooseImages has seen what the name meant before.
 	}
 	return nil
 }

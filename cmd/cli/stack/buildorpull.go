@@ -1,4 +1,4 @@
-// This file decides about services with both image and build. Vendors publish such files, often without the source code.
+// This file decides about services with both image and build whose Dockerfile is missing. Vendors often publish no source code.
 
 package stack
 
@@ -68,8 +68,19 @@ func (b build) missingDockerfile() error {
 	return fmt.Errorf("find the Dockerfile: %w", err)
 }
 
-func (b build) forbidsPull() bool {
-	return b.pullPolicy == types.PullPolicyBuild || b.pullPolicy == types.PullPolicyNever
+// lacksDockerfile is missingDockerfile for a build as the files have it.
+func lacksDockerfile(from *types.BuildConfig) bool {
+	b := build{inline: from.DockerfileInline}
+	b.Context = from.Context
+	b.Dockerfile = from.Dockerfile
+	if !filepath.IsAbs(b.Dockerfile) {
+		b.Dockerfile = filepath.Join(b.Context, b.Dockerfile)
+	}
+	return b.missingDockerfile() != nil
+}
+
+func forbidsPull(policy string) bool {
+	return policy == types.PullPolicyBuild || policy == types.PullPolicyNever
 }
 
 // checkPull says why a registry's image cannot replace a build. A Dockerfile may also be missing because of a typo or an empty submodule.
@@ -80,7 +91,7 @@ func (d *Deployment) checkPull(ctx context.Context, b build) error {
 		return errors.New("a preview runs the code of its branch")
 	case !d.ComposeFirst: // "stack deploy" gets here only with that flag.
 		return errors.New("--build asks for a build")
-	case b.forbidsPull():
+	case forbidsPull(b.pullPolicy):
 		return errors.New("its pull_policy is " + b.pullPolicy)
 	}
 
@@ -117,20 +128,4 @@ func (d *Deployment) checkInRegistry(ctx context.Context, image string) (err err
 		return errors.New(printable.Line(annotations[imagecheck.AnnotationError]))
 	}
 	return nil
-}
-
-// warnOfUnexpectedBuilds is for new services whose images docker compose would pull. To compile a vendor's product can take an hour.
-func (d *Deployment) warnOfUnexpectedBuilds() {
-	if !d.ComposeFirst || d.Preview != nil || d.ImagesFrom != "" {
-		return
-	}
-
-	deployed := d.Before()
-	for key, b := range d.stack.builds {
-		_, isDeployed := deployed[d.Name+"_"+key]
-		asksForPull := b.named && b.pullPolicy != "" && !b.forbidsPull()
-		if asksForPull && !isDeployed {
-			d.stack.warn(b.Tags[0]+" is built, since the service has the key build: pass --no-build to pull it", "services", key, "pull_policy")
-		}
-	}
 }

@@ -43,8 +43,6 @@ func TestBuildOrPull(t *testing.T) {
 		{name: "inline", services: "web: {image: acme/app, build: {dockerfile_inline: FROM os}}", want: built},
 		{name: "remote", services: "web: {image: acme/app, build: 'https://git.example/a.git'}", want: built},
 		{name: "another error", services: "web: {image: acme/app, build: Own}", want: built},
-		{name: "a new service asks for a pull", services: "web: {image: acme/app, build: {dockerfile: Own}, pull_policy: always}", want: []string{"--no-build to pull it\nBUILD"}},
-		{name: "a deployed one does", services: "agent: {image: acme/app, build: {dockerfile: Own}, pull_policy: always, deploy: {mode: global}}", want: built},
 
 		{name: "no slash", services: "web: {image: app, build: .}", want: refused("no slash")},
 		{name: "never", services: "web: {image: acme/app, build: ., pull_policy: never}", want: refused("pull_policy is never")},

@@ -171,8 +171,12 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	if s.edited != nil {
 		dropDataFiles(p)
 	}
+	if s.images.choose != nil {
+		s.images.choices = s.images.choose(p)
+	}
 	images := s.renameImages(name, p)
 	stack := s.convert(name, p)
+	stack.imageChoices = s.images.choices
 	images.replaceBases(stack)
 	stack.repositories = images.repositories
 	s.finishReading(stack)

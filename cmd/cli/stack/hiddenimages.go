@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/compose/convert"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
@@ -69,10 +68,7 @@ func (d *Deployment) namesOfCluster(ctx context.Context) (names []nameOfCluster)
 			continue
 		}
 
-		var login string
-		if d.RegistryAuth {
-			login, _ = command.RetrieveAuthTokenFromImage(d.cli.ConfigFile(), written)
-		}
+		login := d.loginFor(written)
 		found, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: login})
 		if err != nil || found.Descriptor.Annotations[project.AnnotationRegistryNotAsked] == "" {
 			continue

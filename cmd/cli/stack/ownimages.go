@@ -5,8 +5,8 @@ package stack
 
 import (
 	"cmp"
+	"context"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -22,10 +22,14 @@ import (
 type imageFacts struct {
 	mode        BuildMode
 	runByOthers map[string]bool // the repositories of the other stacks' services, as far as the user sees them
+
+	choose  func(*types.Project) imageChoices // may be nil
+	choices imageChoices                      // its result for the files that were read last
 }
 
-func (d *Deployment) imageFacts() imageFacts {
+func (d *Deployment) imageFacts(ctx context.Context, app *appRecord) imageFacts {
 	facts := imageFacts{mode: d.Build, runByOthers: map[string]bool{}}
+	facts.choose = func(p *types.Project) imageChoices { return d.chooseImages(ctx, app, p) }
 	for _, service := range d.services {
 		if service.Spec.Labels[convert.LabelNamespace] != d.Name {
 			facts.runByOthers[repositoryOf(service)] = true
@@ -298,15 +302,7 @@ func (n *imageNamer) buildsService(key string) bool {
 	if !n.isEnabled[key] || n.mode == BuildNone || n.mode == BuildMissing {
 		return false
 	}
-
-	from := n.builders[key].Build
-	b := build{inline: from.DockerfileInline}
-	b.Context = from.Context
-	b.Dockerfile = from.Dockerfile
-	if !filepath.IsAbs(b.Dockerfile) {
-		b.Dockerfile = filepath.Join(b.Context, b.Dockerfile)
-	}
-	return b.missingDockerfile() == nil
+	return !n.choices.pulled[key] && !lacksDockerfile(n.builders[key].Build)
 }
 
 func isNamedAfter(repository, stack string) bool {

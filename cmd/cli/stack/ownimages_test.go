@@ -141,7 +141,7 @@ func TestOwnImages(t *testing.T) {
 				OthersImages: project.OthersImages{Repositories: strings.Fields(test.othersBuild), Partial: test.isDeployer},
 			})
 			source.app.services = d.Before()
-			source.images = d.imageFacts()
+			source.images = d.imageFacts(t.Context(), &source.app)
 			if test.isPreview {
 				source.preview = &previewer{Preview: preview.Preview{Stack: stack, Of: "staging", Name: "pr"}, builds: true}
 			}

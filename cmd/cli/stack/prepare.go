@@ -141,13 +141,14 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if err := d.fetchRelease(source); err != nil {
 		return err
 	}
-	source.images = d.imageFacts()
+	source.images = d.imageFacts(ctx, &source.app)
 	d.lastRemarks = source.app.deployedRemarks()
 	notices := hidingWriter{d, source}
 	d.stack, err = d.read(ctx, source, d.Name, notices)
 	d.printLoaderWarnings(notices, err != nil)
 	if err == nil {
 		d.stack.findCandidates = source.candidateFinder(d.stack)
+		d.stack.dropPulledBuilds()
 		err = cmp.Or(d.pullWithoutDockerfile(ctx), d.addBinds(ctx, source))
 		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
 	}
@@ -186,7 +187,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	d.judgeDroppedKeys(source)
 	d.judgeMisreadKeys(source)
 	d.judgeKeptNetworks(ctx, source)
-	d.warnOfUnexpectedBuilds()
+	d.judgeFirstBuilds()
 	builds := d.stack.orderBuilds()
 	fmt.Fprint(notices, stackfile.Format(d.shownOf(slices.Concat(d.stack.warnings, d.stack.missingValues))))
 	d.addAliasNotices()

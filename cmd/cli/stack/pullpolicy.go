@@ -22,6 +22,10 @@ func (c *converter) addPullPolicy(container *swarm.ContainerSpec) {
 	case types.PullPolicyAlways:
 	case types.PullPolicyMissing, types.PullPolicyIfNotPresent, types.PullPolicyNever:
 		c.stack.pullOnce = append(c.stack.pullOnce, c.Name)
+	case types.PullPolicyBuild:
+		if c.Build == nil {
+			c.ignore("use always or missing", "pull_policy")
+		}
 	default:
 		c.ignore("use always or missing", "pull_policy")
 	}

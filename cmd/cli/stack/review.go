@@ -52,7 +52,9 @@ func (d *Deployment) refuseBeforeBuilds(source *Source) error {
 	}
 
 	// Another stack's file suggests a forgotten name, so the builds would give this stack's image names to the other's code.
-	askNow := len(ofEnvFiles) > 0
+	// And a build would hide the release in the registry, also if the person then says no.
+	rebuildsRelease := slices.ContainsFunc(d.stack.risks, func(r project.Risk) bool { return r.Code == project.RiskRebuiltRelease })
+	askNow := len(ofEnvFiles) > 0 || rebuildsRelease
 	if err := d.RefuseRisks(refusals, askNow); err != nil {
 		return refusedRisks{err}
 	}

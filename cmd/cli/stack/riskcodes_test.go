@@ -138,6 +138,11 @@ func riskCases() []riskCase {
 			passed:  riskInput{compose: vendorImage},
 		},
 		{
+			code:    project.RiskRebuiltRelease,
+			refused: riskInput{compose: "services: {web: {image: 'acme/app:2', build: {dockerfile_inline: FROM os}}}", registryDigest: "sha256:1"},
+			passed:  riskInput{compose: "services: {web: {image: 'acme/app:2', build: {dockerfile_inline: FROM os}}}"},
+		},
+		{
 			code:     project.RiskLostCredential,
 			deployed: riskInput{compose: withToken, shell: "TOKEN=Xk9mQ2vLr7Tz41Wp"},
 			refused:  riskInput{compose: withToken, shell: "TOKEN="},

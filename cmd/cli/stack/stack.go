@@ -59,6 +59,7 @@ type Stack struct {
 	maskingHooks []string // also those that are not enabled
 
 	repositories map[string]string // see project.Source.Repositories
+	imageChoices imageChoices
 
 	// keptImages has, for the services of a Text whose image is built, a deployed task with that image.
 	keptImages map[string]swarm.TaskSpec

@@ -4,6 +4,9 @@ package project
 // Its value says which of these.
 const AnnotationClusterImage = "skein.image.cluster"
 
+// ClusterImageBuilt is the value of AnnotationClusterImage for a build.
+const ClusterImageBuilt = "build"
+
 // AnnotationRegistryNotAsked is on that descriptor too if a manager gave the name, which then hides the registry's image. For a name
 // that a worker gave, the registry is asked first.
 const AnnotationRegistryNotAsked = "skein.image.registry-not-asked"

@@ -18,6 +18,8 @@ type Record struct {
 	Scopes map[string]Scope `json:",omitempty"`
 	// OthersImages has the names that a build for this stack must not move.
 	OthersImages OthersImages `json:",omitzero"`
+	// PastBuilds has, by the key of a service, the repositories in which the revisions of the stack's history have built or promoted it.
+	PastBuilds map[string][]string `json:",omitempty"`
 	// EnvFilesByProject has the env files of the deployed stacks, by the NameDigest of their project. A client keeps them out of its images.
 	EnvFilesByProject map[string][]EnvFiles `json:",omitempty"`
 	// UnfilledBinds has the paths of the project, such as "dist", that were deployed without files and still count as new binds.

@@ -48,6 +48,7 @@ const (
 	RiskOtherProject   RiskCode = "other-project"
 	RiskReplacedBuild  RiskCode = "replaced-build"
 	RiskHiddenImage    RiskCode = "hidden-image"
+	RiskRebuiltRelease RiskCode = "rebuilt-release"
 	RiskLostCredential RiskCode = "lost-credential"
 	RiskIgnoredKey     RiskCode = "ignored-key"
 	RiskKeptNetwork    RiskCode = "kept-network"
@@ -64,7 +65,7 @@ const RiskOther RiskCode = "other"
 // ClientRisks lists the codes that a client sends in a Review.
 var ClientRisks = []RiskCode{
 	RiskIgnoredFile, RiskGitFails, RiskOtherProject, RiskReplacedBuild, RiskHiddenImage, RiskLostCredential, RiskIgnoredKey,
-	RiskKeptNetwork, RiskWaitForNoJob, RiskCutCommand, RiskCutValue, RiskMisreadHeader, RiskMistakenName,
+	RiskKeptNetwork, RiskWaitForNoJob, RiskCutCommand, RiskCutValue, RiskMisreadHeader, RiskMistakenName, RiskRebuiltRelease,
 }
 
 // OfClient returns the code under which managers judge a risk that a client has sent.

@@ -29,6 +29,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, ledger.Capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.OthersImages = othersImages(tx, r.Ref, source, review.UserOf(tx, r.Author))
+		out.PastBuilds = plan.PastBuilds(tx, r.Ref)
 		out.EnvFilesByProject = envFilesByProject(tx, source.Inputs.Project)
 		out.UnfilledBinds = volumes.Projects.Get(tx, r.Ref).Value.Unfilled
 		out.Source = &source

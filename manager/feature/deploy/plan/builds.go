@@ -209,6 +209,25 @@ func keepBuilds(tx store.ReadTx, stack string, source project.Source, target led
 	return builds
 }
 
+// PastBuilds returns project.Record.PastBuilds. A deploy that was rolled back counts, since the next one is meant to bring its fix.
+// After "stack rm -v" the stack begins anew.
+func PastBuilds(tx store.ReadTx, stack string) map[string][]string {
+	st := ledger.Stacks.Get(tx, stack).Value
+
+	past := map[string][]string{}
+	for _, number := range st.Revisions {
+		if number <= st.PurgedAt {
+			continue
+		}
+		for key, build := range buildsOfSources.Get(tx, project.ID(stack, number)).Value.Builds {
+			for _, name := range build.Names {
+				past[key] = ledger.WithName(past[key], project.Repository(name))
+			}
+		}
+	}
+	return past
+}
+
 // buildsOfSources reads sources without their files.
 const buildsOfSources = store.Collection[struct{ Builds map[string]project.Build }](ledger.Sources)
 

@@ -172,6 +172,12 @@ var Rules = []Rule{
 		Unless:  "the registry does not respond in 5 seconds, or the service has `pull_policy: missing`, as databases do",
 	},
 	{
+		Code: project.RiskRebuiltRelease, For: withFiles, Check: ofClient(project.RiskRebuiltRelease),
+		Refuses: "builds a service for the first time, under a name with a slash whose [tag its registry has](build.md#build-or-pull)",
+		Name:    "the image",
+		Unless:  "the service has a `pull_policy`, the tag is `latest`, or the registry does not respond in 5 seconds",
+	},
+	{
 		Code: project.RiskKeptSwitch, For: withFiles, Check: (*Change).keptSwitchRisks,
 		Refuses: "runs a hook with a `1` or `true` that is [kept from an earlier shell](variables.md#values-for-one-deploy)",
 		Name:    "the variable",
