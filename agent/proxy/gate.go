@@ -10,7 +10,7 @@ import (
 	"skein/manager/api/site"
 )
 
-// gates are the routes whose passwords and lists of addresses stand before a request.
+// gates are the routes whose passwords, lists of addresses and maintenance stand before a request.
 type gates = route.Guards[*target]
 
 // gatesBefore looks at all routes of the host, not only at the one that gets the request.
@@ -18,11 +18,18 @@ func (t *table) gatesBefore(to *target, host, path string) gates {
 	if to.isPage() { // an app with a wildcard above it must not lock the team out
 		return gates{}
 	}
+
 	wildcard := route.Wildcard(host)
+	var ofAnyHost []*target
 	if to.Host != host && to.Host != wildcard {
-		return route.GuardsOf(path, t.hosts[host], t.hosts[wildcard], t.hosts[to.Host])
+		ofAnyHost = t.hosts[to.Host]
 	}
-	return route.GuardsOf(path, t.hosts[host], t.hosts[wildcard])
+
+	g := route.GuardsOf(path, t.hosts[host], t.hosts[wildcard], ofAnyHost)
+	if g.Maintenance != to && !to.service.InheritsMaintenance {
+		g.Maintenance = nil
+	}
+	return g
 }
 
 // allowed reports whether the client is on all lists. Each gate believes its own proxies, not those of the route that gets the request.

@@ -93,12 +93,12 @@ func (x *exchange) serve(g gates) {
 		w.Header().Set("Cache-Control", "no-store")
 		http.Error(w, "this page needs a password, and so HTTPS, but its certificate has not been issued yet: try again later", http.StatusForbidden)
 	case !x.logIn(g): // it has answered
-	case to.Maintenance && !to.ClosedOnOlderNodes:
+	case g.Maintenance != nil:
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("Retry-After", "60")
 		w.WriteHeader(http.StatusServiceUnavailable)
-		_, _ = io.WriteString(w, cmp.Or(to.MaintenancePage, maintenancePage))
+		_, _ = io.WriteString(w, cmp.Or(to.MaintenancePage, g.Maintenance.MaintenancePage, maintenancePage))
 	case to.Redirect != "":
 		x.redirect()
 	case to.MaxBody > 0 && r.ContentLength > to.MaxBody:

@@ -61,7 +61,7 @@ func replaceBuild(root *cobra.Command, d daemon.Client) {
 func extendServices(root *cobra.Command, d daemon.Client, docker *command.DockerCli) {
 	service, stack := child(root, "service"), child(root, "stack")
 	create, update := child(service, "create"), child(service, "update")
-	routes.AddFlags(create, update, docker)
+	routes.AddFlags(d, create, update, docker)
 	routes.ChoosePorts(docker, create, update)
 	verbs.AddAddresses(create, update, docker)
 	deploy.ExtendServiceCreate(d, docker, create)

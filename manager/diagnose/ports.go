@@ -128,7 +128,10 @@ func (s *service) checkRoutes() (found []Finding) {
 		return nil
 	}
 	for _, r := range where(s.routes(), func(r route.Status) bool { return r.ServiceID == s.ID }) {
-		if r.Maintenance {
+		if r.MaintenanceOf != "" {
+			fix := s.update("--route {}", r.Name+",maintenance=off").WithNote("That opens only this path. Or end the maintenance on the service that has the other route.")
+			found = append(found, advice("maintenance", fix, "route %s shows the maintenance page, because %s is in maintenance", r.Name, r.MaintenanceOf))
+		} else if r.Maintenance {
 			found = append(found, advice("maintenance", s.update("--route {}", r.Name+",maintenance=off"), "route %s shows its maintenance page", r.Name))
 		}
 		for _, text := range r.Problems {

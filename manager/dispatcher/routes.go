@@ -93,6 +93,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	}
 	record.OrdersCertificates = shared.ordersCertificates
 	record.BuffersByDefault = true
+	record.InheritsMaintenance = true
 	record.Split = splitOf(tx, svc)
 	if stopstate.IsStopped(tx, svc) {
 		for i := range record.Routes {

@@ -26,10 +26,7 @@ func keepSwitchedMaintenance(r *revision, d *draft) {
 	}
 	allOpen := !slices.ContainsFunc(live, func(current route.Route) bool { return current.Maintenance })
 	if allOpen && slices.ContainsFunc(live, wasOpened) {
-		maps.DeleteFunc(d.Spec.Labels, func(label, _ string) bool {
-			_, option := route.SplitLabel(label)
-			return route.IsLabel(label) && option == "maintenance"
-		})
+		maps.DeleteFunc(d.Spec.Labels, route.BeginsMaintenance) // An "off" stays, since it exempts its path.
 	}
 }
 

@@ -37,7 +37,7 @@ func TestMainAddress(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var a app
 			for _, s := range c.services {
-				a.Services = append(a.Services, service{Addresses: deploy.Addresses(s, nil, "n"), ranked: deploy.RankedAddresses(s, nil, "n")})
+				a.Services = append(a.Services, service{Addresses: deploy.Addresses(s, nil, nil, "n"), ranked: deploy.RankedAddresses(s, nil, nil, "n")})
 			}
 
 			for range 2 {

@@ -247,8 +247,8 @@ func read(d daemon.Client, cmd *cobra.Command, forecastFor string) (apps []app, 
 			s := &a.Services[i]
 			if is := byID[s.ID]; is.Spec.TaskTemplate.ContainerSpec != nil {
 				s.Image, _, _ = strings.Cut(is.Spec.TaskTemplate.ContainerSpec.Image, "@")
-				s.Addresses, s.UpdatedAt = deploy.Addresses(is, certificates, node), is.UpdatedAt
-				s.ranked = deploy.RankedAddresses(is, certificates, node)
+				s.Addresses, s.UpdatedAt = deploy.Addresses(is, s.InheritedMaintenance, certificates, node), is.UpdatedAt
+				s.ranked = deploy.RankedAddresses(is, s.InheritedMaintenance, certificates, node)
 				s.job = isJob(is.Spec)
 			}
 		}

@@ -132,9 +132,9 @@ func addressLines(addresses []serviceAddress, portsPerLine int) (lines []string)
 	return lines
 }
 
-// Addresses are where a service answers.
-func Addresses(s swarm.Service, certificates []certificate.Status, node string) []string {
-	return addressLines(judgedAddresses(s, health.Service{}, certificates, node), 1)
+// Addresses are where a service answers. inherited is its health.Service.InheritedMaintenance.
+func Addresses(s swarm.Service, inherited map[string]string, certificates []certificate.Status, node string) []string {
+	return addressLines(judgedAddresses(s, health.Service{InheritedMaintenance: inherited}, certificates, node), 1)
 }
 
 // RankedAddress is one of the Addresses, with its place among those of an app.
@@ -144,8 +144,8 @@ type RankedAddress struct {
 }
 
 // RankedAddresses returns the Addresses with their ranks.
-func RankedAddresses(s swarm.Service, certificates []certificate.Status, node string) (ranked []RankedAddress) {
-	addresses := judgedAddresses(s, health.Service{}, certificates, node)
+func RankedAddresses(s swarm.Service, inherited map[string]string, certificates []certificate.Status, node string) (ranked []RankedAddress) {
+	addresses := judgedAddresses(s, health.Service{InheritedMaintenance: inherited}, certificates, node)
 	for i, text := range addressLines(addresses, 1) {
 		ranked = append(ranked, RankedAddress{Text: text, Rank: addresses[i].rank})
 	}
@@ -155,6 +155,7 @@ func RankedAddresses(s swarm.Service, certificates []certificate.Status, node st
 // judgedAddresses has the reason in the place of each address that the leader knows not to work.
 func judgedAddresses(s swarm.Service, judged health.Service, certificates []certificate.Status, node string) (list []serviceAddress) {
 	for _, r := range route.LenientOf(s.Spec.Labels) {
+		r.Maintenance = r.Maintenance || judged.InheritedMaintenance[r.String()] != ""
 		if why := judged.Unserved[r.String()]; why != "" {
 			list = append(list, serviceAddress{text: fmt.Sprintf("%s is NOT SERVED: %s", r, why)})
 		} else if r.Host != route.AnyHost {

@@ -10,12 +10,14 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
 )
 
 // AddFlags gives "service create" and "service update" --route and --route-header, and the latter --route-rm.
-func AddFlags(create, update *cobra.Command, docker *command.DockerCli) {
+func AddFlags(d daemon.Client, create, update *cobra.Command, docker *command.DockerCli) {
 	const form = ": HOST[:CONTAINER_PORT][/PATH][,OPTION=VALUE...]"
 	var e edits
 	create.Flags().StringArrayVar(&e.set, "route", nil, "Serve by HTTP and HTTPS on every node"+form)
@@ -27,7 +29,7 @@ func AddFlags(create, update *cobra.Command, docker *command.DockerCli) {
 		run := c.RunE
 		c.RunE = func(cmd *cobra.Command, args []string) error {
 			if len(e.set)+len(e.remove)+len(e.headers) > 0 {
-				if err := command.WithAPIClient(editingClient{docker.Client(), e})(docker); err != nil {
+				if err := command.WithAPIClient(editingClient{docker.Client(), e, d, cmd})(docker); err != nil {
 					return err
 				}
 			}
@@ -40,6 +42,9 @@ func AddFlags(create, update *cobra.Command, docker *command.DockerCli) {
 type editingClient struct {
 	client.APIClient
 	edits edits
+
+	daemon daemon.Client
+	cmd    *cobra.Command
 }
 
 // ServiceCreate implements client.APIClient.
@@ -52,6 +57,7 @@ func (c editingClient) ServiceCreate(ctx context.Context, o client.ServiceCreate
 
 // ServiceUpdate implements client.APIClient.
 func (c editingClient) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (r client.ServiceUpdateResult, err error) {
+	c.edits.revisions = func() ([]endpoint.Revision, error) { return listRevisions(c.daemon, c.cmd, id) }
 	if o.Spec.Labels, err = c.edits.apply(o.Spec.Labels); err != nil {
 		return r, err
 	}
@@ -59,7 +65,12 @@ func (c editingClient) ServiceUpdate(ctx context.Context, id string, o client.Se
 }
 
 // edits are the values of the flags.
-type edits struct{ set, remove, headers []string }
+type edits struct {
+	set, remove, headers []string
+
+	// revisions returns those of the service, the newest first. It is nil for a new service.
+	revisions func() ([]endpoint.Revision, error)
+}
 
 func (e edits) apply(old map[string]string) (map[string]string, error) {
 	if _, err := route.ParseLenient(old); err != nil {
@@ -72,7 +83,7 @@ func (e edits) apply(old map[string]string) (map[string]string, error) {
 		}
 	}
 	for _, flag := range e.set {
-		if err := set(l, flag); err != nil {
+		if err := e.setRoute(l, flag); err != nil {
 			return nil, fmt.Errorf("--route %.200q: %w", withoutPassword(flag), err)
 		}
 	}
@@ -97,8 +108,8 @@ func remove(l route.Numbered, address string) error {
 	return nil
 }
 
-// set keeps the options of an existing route that the flag does not name.
-func set(l route.Numbered, flag string) error {
+// setRoute keeps the options of an existing route that the flag does not name.
+func (e edits) setRoute(l route.Numbered, flag string) error {
 	r, options, err := parseFlag(flag)
 	if err != nil {
 		return err
@@ -112,6 +123,14 @@ func set(l route.Numbered, flag string) error {
 	if r.Port != 0 {
 		options["port"] = fmt.Sprint(r.Port)
 	}
+
+	if turnsOff := options[maintenanceOption] != "" && !r.Maintenance; turnsOff && isClosedPath(l, r) {
+		delete(options, maintenanceOption)
+		if err := e.endMaintenance(l, n); err != nil {
+			return err
+		}
+	}
+
 	for option, value := range options {
 		l[route.Key(n, option)] = value
 	}

@@ -31,6 +31,8 @@ var table = output.Table[route.Status]{
 func status(s route.Status) string {
 	var notes []string
 	switch {
+	case s.MaintenanceOf != "":
+		notes = []string{"maintenance of " + s.MaintenanceOf}
 	case s.Maintenance:
 		notes = []string{"maintenance"}
 	case s.Redirect != "":

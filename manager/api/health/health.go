@@ -57,6 +57,8 @@ type Service struct {
 	Unsure []Code `json:",omitempty"`
 	// Unserved says, by host and path, why a route does not lead to the service. See NoReplica and PortTaken.
 	Unserved map[string]string `json:",omitempty"`
+	// InheritedMaintenance has, by host and path, the route whose maintenance covers a route of the service from above.
+	InheritedMaintenance map[string]string `json:",omitempty"`
 	// Update is set while an update or a rollback is unfinished, if the service should have tasks.
 	Update *Update `json:",omitempty"`
 	// StopWait is set while new tasks wait for old ones to stop, except in the first seconds of a stop.

@@ -69,3 +69,42 @@ func TestGuards(t *testing.T) {
 		}
 	}
 }
+
+func TestMaintenanceCoversPaths(t *testing.T) {
+	tests := []struct {
+		name           string
+		host, wildcard string // routes as PATH=VALUE, the longest first
+		path, want     string
+	}{
+		{name: "its own", host: "/api=on /=", path: "/api/x", want: "a.test/api"},
+		{name: "a path below", host: "/api/v1= /api= /=on", path: "/api/v1", want: "a.test"},
+		{name: "nothing above", host: "/api=on /=", path: "/"},
+		{name: "nothing beside", host: "/apix= /api=on /=", path: "/apix"},
+		{name: "off", host: "/hooks=off /=on", path: "/hooks"},
+		{name: "below off", host: "/hooks/a= /hooks=off /=on", path: "/hooks/a"},
+		{name: "on below off", host: "/hooks/a=on /hooks=off /=on", path: "/hooks/a", want: "a.test/hooks/a"},
+		{name: "a twin that gets no requests", host: "/api= /= /=on", path: "/api"},
+		{name: "a wildcard that serves the host", host: "/api=", wildcard: "/=on", path: "/api", want: "*.test"},
+		{name: "a wildcard beside the host", host: "/api= /=", wildcard: "/=on", path: "/api"},
+	}
+	routesOf := func(host, text string) (routes []*Route) {
+		for field := range strings.FieldsSeq(text) {
+			path, value, _ := strings.Cut(field, "=")
+			routes = append(routes, &Route{Host: host, Path: path, Maintenance: value == "on", MaintenanceOff: value == "off"})
+		}
+		return routes
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			var got string
+			if closed := GuardsOf(test.path, routesOf("a.test", test.host), routesOf("*.test", test.wildcard)).Maintenance; closed != nil {
+				got = closed.String()
+			}
+
+			if got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}

@@ -15,10 +15,13 @@ func (r *Route) route() *Route { return r }
 type Guards[R holder] struct {
 	Password, Allow []R
 	Unclear         bool // a task might resolve the path to any other: it is to be refused
+
+	// Maintenance is the route whose maintenance page the request gets, or nil.
+	Maintenance R
 }
 
 // GuardsOf finds the gates before a decoded path. hosts has the routes of the host and then those of its wildcard, of whichever service,
-// each with the longest path first.
+// each with the longest path first, and then the oldest service.
 //
 // For each kind of gate, the first route that covers the path and names the option decides, as do its twins in other services. A route
 // before it, which covers only what a task might make of the path, adds its gate but lifts none.
@@ -53,7 +56,34 @@ func GuardsOf[R holder](path string, hosts ...[]R) (g Guards[R]) {
 		}
 	}
 	g.Unclear = loose != nil && loose.unclear
+	g.Maintenance = maintenanceOf(path, hosts)
 	return g
+}
+
+// maintenanceOf goes up from the route that gets a request. As with a password, the first one that names the option decides.
+//
+// Maintenance protects no secret, so only the exact path counts, and for each shorter path only the route that gets its requests.
+// If *.example.com is closed, so is shop.example.com/api, unless shop.example.com has a route of its own, as a status page has.
+func maintenanceOf[R holder](path string, hosts [][]R) (none R) {
+	var below *Route
+	for _, routes := range hosts {
+		for _, held := range routes {
+			r := held.route()
+			isAbove := below == nil || len(r.Path) < len(below.Path)
+			if !isAbove || !r.Covers(path) {
+				continue
+			}
+
+			if r.Maintenance && !r.ClosedOnOlderNodes {
+				return held
+			}
+			if r.MaintenanceOff {
+				return none
+			}
+			below = r
+		}
+	}
+	return none
 }
 
 // Covers reports whether a path is that of the route, or below it.

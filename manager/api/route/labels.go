@@ -37,6 +37,16 @@ const scriptTimeoutFactor = 3
 // IsLabel reports whether a label belongs to routes.
 func IsLabel(key string) bool { return key == Label || strings.HasPrefix(key, Label+".") }
 
+// BeginsMaintenance reports whether a label puts routes into maintenance. One that says "off" exempts them from that of a route above.
+func BeginsMaintenance(key, value string) bool {
+	if _, option := SplitLabel(key); !IsLabel(key) || option != "maintenance" {
+		return false
+	}
+
+	isOn, _ := setting.RouteMaintenance.Parse(value)
+	return isOn
+}
+
 // Of returns the routes of a stored service; none if its labels are wrong. Clients use LenientOf.
 func Of(labels map[string]string) []Route {
 	routes, _ := Parse(labels)
@@ -47,10 +57,19 @@ func Of(labels map[string]string) []Route {
 // A redirect has none.
 func OfSpec(spec *swarm.ServiceSpec) []Route { return withPorts(Of(spec.Labels), spec) }
 
-// ForProxies is OfSpec with ScriptQueueTimeout.
+// ForProxies is OfSpec with ScriptQueueTimeout and MaintenanceOff.
 func ForProxies(spec *swarm.ServiceSpec) []Route {
 	routes, _ := parseForProxies(spec.Labels, refuseUnknown)
 	return withPorts(routes, spec)
+}
+
+// ForStatus is OfSpec with MaintenanceOff.
+func ForStatus(spec *swarm.ServiceSpec) []Route {
+	routes := ForProxies(spec)
+	for i := range routes {
+		routes[i].ScriptQueueTimeout = 0
+	}
+	return routes
 }
 
 func withPorts(routes []Route, spec *swarm.ServiceSpec) []Route {
@@ -70,11 +89,13 @@ func withPorts(routes []Route, spec *swarm.ServiceSpec) []Route {
 // Parse reads the routes in a service's labels: first those of the list, then the numbered ones. The error names the label.
 func Parse(labels map[string]string) ([]Route, error) { return parse(labels, refuseUnknown) }
 
-// parse leaves out ScriptQueueTimeout. The digest of a version covers its parsed routes, and stored digests were made without it.
+// parse leaves out ScriptQueueTimeout and MaintenanceOff. The digest of a version covers its parsed routes, and stored digests were made
+// without them.
 func parse(labels map[string]string, unknown unknownOptions) ([]Route, error) {
 	routes, err := parseForProxies(labels, unknown)
 	for i := range routes {
 		routes[i].ScriptQueueTimeout = 0
+		routes[i].MaintenanceOff = false
 	}
 	return routes, err
 }
@@ -265,6 +286,7 @@ func (r *Route) setOption(option setting.Match, v string) (err error) {
 		r.Log, err = setting.RouteLog.Parse(v)
 	case setting.RouteMaintenance.Setting:
 		r.Maintenance, err = setting.RouteMaintenance.Parse(v)
+		r.MaintenanceOff = !r.Maintenance
 	case setting.RouteMaintenancePage.Setting:
 		r.MaintenancePage, err = setting.RouteMaintenancePage.Parse(v)
 	case setting.RouteTimeout.Setting:

@@ -57,6 +57,9 @@ type Route struct {
 
 	ScriptQueueTimeout time.Duration `json:",omitempty"` // for the site's scripts and styles; 0: QueueTimeout. Only nodes are sent it
 
+	// MaintenanceOff says that the maintenance of a route above does not apply. Only ForProxies and ForStatus set it.
+	MaintenanceOff bool `json:",omitempty"`
+
 	ResponseHeaders map[string]string `json:",omitempty"` // by canonical name; an empty value removes the header
 
 	// ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist,
@@ -90,6 +93,8 @@ type Service struct {
 	OrdersCertificates bool `json:",omitempty"`
 	// BuffersByDefault is always true. Without it, a node of 0.16.0 buffers only where Route.BufferUploads says so.
 	BuffersByDefault bool `json:",omitempty"`
+	// InheritsMaintenance is always true. A leader of 0.16.0 sends no Route.MaintenanceOff, so under it a node closes no path below a route.
+	InheritsMaintenance bool `json:",omitempty"`
 	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
 	Updating bool `json:",omitempty"`
 	// FormerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision
@@ -142,6 +147,8 @@ type Status struct {
 	AllowOf    []string `json:",omitempty"` // the same for lists of addresses
 	ServedOn   string   `json:",omitempty"` // names nodes; empty: all
 	Problems   []string `json:",omitempty"`
+	// MaintenanceOf names the route above this one whose maintenance covers it. Maintenance is set then too.
+	MaintenanceOf string `json:",omitempty"`
 	// Codes has the code of each of the problems that has one.
 	Codes   map[string]reason.Code `json:",omitempty"`
 	Traffic *Traffic               `json:",omitempty"` // of the whole service; not in lists

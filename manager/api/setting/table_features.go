@@ -90,7 +90,7 @@ var (
 		Help:  "For the host `*`: where the app agrees to a customer's domain."})
 	RouteMaintenance = add(routes, "maintenance", boolean().storingTrueAndFalse(), Setting{
 		Title: "maintenance mode", Default: "off", Owner: Operator,
-		Help: "Answers 503 with a page."})
+		Help: "Answers 503 with a page, also for the routes below this one. A written `off` keeps such a route open."})
 	RouteMaintenancePage = add(routes, "maintenance-page", text("HTML"), Setting{
 		Title: "maintenance page",
 		Help:  "The page that is shown during maintenance."})

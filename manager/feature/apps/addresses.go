@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
 	"skein/manager/api/route"
+	"skein/manager/feature/routes"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/routestate"
@@ -20,6 +21,8 @@ import (
 
 // addresses finds the routes that lead nowhere although no task has failed.
 func (f *findings) addresses(tx store.ReadTx, certificates []certificate.Status) {
+	f.inheritedMaintenance(tx)
+
 	holders := map[uint32]*store.Service{
 		route.HTTPPort:  portHolder(tx, route.HTTPPort),
 		route.HTTPSPort: portHolder(tx, route.HTTPSPort),
@@ -30,6 +33,21 @@ func (f *findings) addresses(tx store.ReadTx, certificates []certificate.Status)
 		if anyHolder {
 			v.takenPorts(holders, certificates)
 		}
+	}
+}
+
+// inheritedMaintenance notes the routes that are closed although their own service does not say so.
+func (f *findings) inheritedMaintenance(tx store.ReadTx) {
+	for _, r := range routes.InheritingMaintenance(tx) {
+		v := f.services[r.ServiceID]
+		if v == nil {
+			continue
+		}
+
+		if v.InheritedMaintenance == nil {
+			v.InheritedMaintenance = map[string]string{}
+		}
+		v.InheritedMaintenance[r.Name] = r.MaintenanceOf
 	}
 }
 
@@ -46,14 +64,14 @@ func (v *verdict) scaledToZero(tx store.ReadTx) {
 	if adjusted.ReplicasOf(tx, v.ID, spec) > 0 || load.Autoscaled(spec) || cronjob.Is(spec) {
 		return
 	}
-	routes := slices.DeleteFunc(route.OfSpec(spec), func(r route.Route) bool { return r.Redirect != "" || v.yieldsRoute(tx, r) })
-	if len(routes) == 0 {
+	served := slices.DeleteFunc(route.OfSpec(spec), func(r route.Route) bool { return r.Redirect != "" || v.yieldsRoute(tx, r) })
+	if len(served) == 0 {
 		return
 	}
 	why := fmt.Sprintf("it is scaled to 0, so its routes have no replica. Start it with: skein scale %s=1", v.Name)
 	state := health.Degraded // Visitors get the maintenance page that they are meant to get.
-	for _, r := range routes {
-		if !r.Maintenance {
+	for _, r := range served {
+		if !r.Maintenance && v.InheritedMaintenance[r.String()] == "" {
 			state = health.Down
 			v.noteUnserved(r, why)
 		}

@@ -36,6 +36,7 @@ func TestRoutesThatLeadNowhere(t *testing.T) {
 		"zero":                     {0, site, "", "", "down no-replica", 1},
 		"zero without a route":     {0, `"a":"b"`, "", "", "healthy", 0},
 		"zero in maintenance":      {0, site + `,"skein.routes.0.maintenance":"on"`, "", "", "degraded no-replica", 0},
+		"zero below maintenance":   {0, site + `,"skein.routes.0.path":"/api"`, site + `,"skein.routes.0.maintenance":"on"`, "", "degraded no-replica", 0},
 		"zero with a redirect":     {0, site + `,"skein.routes.0.redirect":"b.test"`, "", "", "healthy", 0},
 		"zero by autoscaling":      {0, site + `,"skein.autoscale.min":"0","skein.autoscale.max":"2"`, "", "", "healthy", 0},
 		"zero behind an older one": {0, site, site + "," + sameStack, "", "healthy", 0},

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"testing"
+	"time"
 
 	"skein/manager/api/project"
 	"skein/manager/api/route"
@@ -45,4 +46,34 @@ func TestMaintenanceByCommandOutlastsDeploys(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnExemptionFromMaintenanceFollowsTheFile(t *testing.T) {
+	const (
+		plain  = `"skein.routes.0.host":"a.test","skein.routes.1.host":"a.test/hooks"`
+		exempt = plain + `,"skein.routes.1.maintenance":"off"`
+		closed = exempt + `,"skein.routes.0.maintenance":"on"`
+	)
+	inCluster(t, func(c *cluster) {
+		web := func(image, labels string) project.Service { return app("web", image, with(`"Labels":{%s}`, labels)) }
+		want := func(when string, isExempt bool) {
+			c.Helper()
+			if spec := c.service("web").Spec; route.ForStatus(spec)[1].MaintenanceOff != isExempt {
+				c.Errorf("%s: web has the labels %v", when, spec.Labels)
+			}
+		}
+
+		c.deploy(shop(web("v1", plain)), project.Succeeded)
+		c.deploy(shop(web("v1", exempt)), project.Succeeded)
+		want("the file adds it", true)
+
+		c.send(web("v2", closed))
+		time.Sleep(time.Minute)
+		c.deploy(shop(web("v3", exempt)), project.Succeeded)
+		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)
+		want("after a rollback to an update during maintenance", true)
+
+		c.deploy(shop(web("v2", plain)), project.Succeeded)
+		want("the file drops it", false)
+	})
 }

@@ -7,7 +7,8 @@ import (
 	"skein/manager/api/route"
 )
 
-// showGates says of each route whose gates stand before it, and takes the hashes of passwords out.
+// showGates says of each route whose gates and maintenance stand before it, and takes the hashes of passwords out.
+// The list has the routes of older services first.
 func showGates(list []route.Status) {
 	byHost := map[string][]*route.Status{}
 	for i, s := range list {
@@ -20,9 +21,17 @@ func showGates(list []route.Status) {
 		s := &list[i]
 		guards := route.GuardsOf(s.Path, byHost[s.Host], byHost[route.Wildcard(s.Host)])
 		s.PasswordOf, s.AllowOf = namesOf(guards.Password), namesOf(guards.Allow)
+		if closed := guards.Maintenance; closed != nil && !s.Maintenance {
+			s.MaintenanceOf = closed.Name
+		}
 		for name := range s.Users {
 			s.Users[name] = redact.Hidden
 		}
+	}
+
+	// This comes last, so that no route passes for the origin of a maintenance that it has inherited.
+	for i, s := range list {
+		list[i].Maintenance = s.Maintenance || s.MaintenanceOf != ""
 	}
 }
 

@@ -96,7 +96,7 @@ func heldNodesProblem(tx store.ReadTx) string {
 
 // statusesOfService returns a status for each route of a service. They differ only in the route.
 func statusesOfService(tx store.ReadTx, svc *store.Service) (list []route.Status) {
-	routes := route.OfSpec(svc.Spec)
+	routes := route.ForStatus(svc.Spec)
 	if len(routes) == 0 {
 		return nil
 	}

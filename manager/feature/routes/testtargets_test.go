@@ -19,11 +19,13 @@ func TestOfServiceHasTheGatesOfOtherServices(t *testing.T) {
 	type labels = map[string]string
 	password := "ann:$2y$05$" + strings.Repeat("x", 53)
 	lockedHost := labels{"skein.routes": "shop.example.com", "skein.routes.password": password}
+	closedHost := labels{"skein.routes": "shop.example.com", "skein.routes.maintenance": "on"}
 
 	tests := []struct {
 		name                string
 		others              []labels
 		passwordOf, allowOf []string
+		maintenanceOf       string
 	}{
 		{name: "an open route above", others: []labels{{"skein.routes": "shop.example.com"}}},
 		{name: "a password above", others: []labels{lockedHost}, passwordOf: []string{"shop.example.com"}},
@@ -35,6 +37,11 @@ func TestOfServiceHasTheGatesOfOtherServices(t *testing.T) {
 		{
 			name:   "a password that a route in between turns off",
 			others: []labels{lockedHost, {"skein.routes": "shop.example.com/api", "skein.routes.password": "off"}},
+		},
+		{name: "maintenance above", others: []labels{closedHost, {"skein.routes": "shop.example.com/api"}}, maintenanceOf: "shop.example.com"},
+		{
+			name:   "maintenance that a route in between turns off",
+			others: []labels{closedHost, {"skein.routes": "shop.example.com/api", "skein.routes.maintenance": "off"}},
 		},
 	}
 	for _, test := range tests {
@@ -58,7 +65,10 @@ func TestOfServiceHasTheGatesOfOtherServices(t *testing.T) {
 					t.Fatal(err)
 				}
 				if len(got) != 1 || !slices.Equal(got[0].PasswordOf, test.passwordOf) || !slices.Equal(got[0].AllowOf, test.allowOf) {
-					t.Errorf("got %+v; want one route with the password of %v and the allowlist of %v", got, test.passwordOf, test.allowOf)
+					t.Fatalf("got %+v; want one route with the password of %v and the allowlist of %v", got, test.passwordOf, test.allowOf)
+				}
+				if got[0].MaintenanceOf != test.maintenanceOf || got[0].IsAnsweredByProxy() != (test.maintenanceOf != "") {
+					t.Errorf("got %+v; want the maintenance of %q", got[0], test.maintenanceOf)
 				}
 			})
 		})

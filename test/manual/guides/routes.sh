@@ -59,9 +59,10 @@ skein deploy attach >/dev/null
 await 503 status http://shop.example.com
 @run curl -sI
 skein service update -d --route shop.example.com:8080/api shop_web
-await 200 status http://shop.example.com/api
-skein service update -d --route shop.example.com/api,maintenance=on shop_web
+prints 'maintenance of shop.example.com' skein route ls
 await 503 status http://shop.example.com/api
+skein service update -d --route shop.example.com/api,maintenance=off shop_web
+await 200 status http://shop.example.com/api
 skein service update -d --route-rm shop.example.com/api shop_web
 @run maintenance=off
 await 200 status http://shop.example.com

@@ -266,7 +266,11 @@ func VersionInStack(spec *swarm.ServiceSpec) string {
 }
 
 func SpecWithoutMaintenance(spec swarm.ServiceSpec) *swarm.ServiceSpec {
-	spec.Labels = WithoutMaintenance(route.Number(spec.Labels))
+	spec.Labels = route.Number(spec.Labels)
+	maps.DeleteFunc(spec.Labels, func(key, _ string) bool {
+		_, option := route.SplitLabel(key)
+		return route.IsLabel(key) && option == "maintenance"
+	})
 	return &spec
 }
 
@@ -274,12 +278,10 @@ func InMaintenance(labels map[string]string) bool {
 	return slices.ContainsFunc(route.Of(labels), func(r route.Route) bool { return r.Maintenance })
 }
 
+// WithoutMaintenance returns labels that close no route. An "off" stays: a rollback to them must leave a path for webhooks exempt.
 func WithoutMaintenance(labels map[string]string) map[string]string {
 	rest := maps.Clone(labels)
-	maps.DeleteFunc(rest, func(key, _ string) bool {
-		_, option := route.SplitLabel(key)
-		return route.IsLabel(key) && option == "maintenance"
-	})
+	maps.DeleteFunc(rest, route.BeginsMaintenance)
 	return rest
 }
 

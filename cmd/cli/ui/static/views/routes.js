@@ -23,7 +23,7 @@ export const routes = () => [
   heading('Routes and certificates'),
   card('Routes', load(routesPath, list => table('routes', list, {
     Route: r => r.Name,
-    State: r => badge(condition(r)),
+    State: r => [badge(condition(r)), r.MaintenanceOf && ` of ${r.MaintenanceOf}`],
     Service: r => [link(r.Service, 'services', r.Service), r.Port && `:${r.Port}`, r.Redirect && `, redirects to ${r.Redirect}`],
     Tasks: r => [r.Tasks, r.Split && `, ${r.Split.Percent} % to the new version`],
     HTTPS: r => r.HTTPS,
