@@ -39,7 +39,7 @@ func (f *findings) addresses(tx store.ReadTx, certificates []certificate.Status)
 // inheritedMaintenance notes the routes that are closed although their own service does not say so.
 func (f *findings) inheritedMaintenance(tx store.ReadTx) {
 	for _, r := range routes.InheritingMaintenance(tx) {
-		v := f.services[r.ServiceID]
+		v := f.services[r.Service]
 		if v == nil {
 			continue
 		}

@@ -24,7 +24,7 @@ func TestRoutesThatLeadNowhere(t *testing.T) {
 	put := func(name string, replicas int, labels, port string) *api.Change {
 		spec := fmt.Appendf(nil, `{"Name":%q,"Mode":{"Replicated":{"Replicas":%d}},"Labels":{%s},"EndpointSpec":{"Ports":[%s]},"TaskTemplate":{"ContainerSpec":{}}}`,
 			name, replicas, labels, port)
-		return &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: name, SpecJson: spec}}}
+		return &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "id-" + name, SpecJson: spec}}}
 	}
 	for name, test := range map[string]struct {
 		replicas               int
@@ -54,7 +54,7 @@ func TestRoutesThatLeadNowhere(t *testing.T) {
 		storetest.Commit(t, c.store, put("other", 1, test.otherLabels, test.otherPort))
 		storetest.Commit(t, c.store, put("site", test.replicas, test.labels+","+sameStack, ""))
 		c.store.View(func(tx store.ReadTx) {
-			v := newVerdict(tx.Service("site"), c.now)
+			v := newVerdict(tx.Service("id-site"), c.now)
 			f := findings{services: map[string]*verdict{"site": v}}
 			f.addresses(tx, nil)
 			if v.summary() != test.want || len(v.Unserved) != test.unserved {

@@ -58,6 +58,14 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		{bind, container(`"Mounts":[{"Source":"/a"}]`), "volumes[0].bind.create_host_path true → (none)"},
 		{"", `"EndpointSpec":{"Ports":[{"PublishedPort":80,"TargetPort":81}]}`, "ports (none) → 80:81/tcp (public on every node)"},
 		{"", `"Labels":{"skein.routes.0.retries":"5"}`, "request retries of route 0: 2 (default) → 5"},
+		{
+			`"Labels":{"skein.routes.0":"a.test/hooks"}`, `"Labels":{"skein.routes.0":"a.test/hooks","skein.routes.0.maintenance":"off"}`,
+			"route a.test/hooks stays open during its host's maintenance",
+		},
+		{
+			`"Labels":{"skein.routes.0":"a.test/hooks","skein.routes.0.maintenance":"off"}`, `"Labels":{"skein.routes.0":"a.test/hooks"}`,
+			"route a.test/hooks closes during its host's maintenance",
+		},
 		{"", `"Labels":{"skein.backup.pg.schedule":"@daily"}`, "the same settings, written differently"},
 	} {
 		from, to := revisionOf(row.before), revisionOf(row.after)

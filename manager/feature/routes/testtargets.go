@@ -35,7 +35,7 @@ func withGates(services []*store.Service) []route.Status {
 	var all []route.Status
 	for _, svc := range slices.SortedFunc(slices.Values(services), routestate.OlderFirst) {
 		for _, r := range route.ForStatus(svc.Spec) {
-			all = append(all, route.Status{Name: r.String(), Route: r, ServiceID: svc.Id})
+			all = append(all, route.Status{Name: r.String(), Route: r, Service: svc.Name, ServiceID: svc.Id})
 		}
 	}
 

@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
+	"skein/manager/api/route"
 	"skein/manager/api/setting"
 	"skein/manager/api/specfields"
 	"skein/manager/api/stackvolume"
@@ -138,6 +139,10 @@ func summarizeService(changes specfields.Changes, before, after *swarm.ServiceSp
 			summary = append(summary, describeMount(c, changes))
 		case c.Kind == specfields.Route && c.Action == specfields.Removed:
 			summary = append(summary, "route "+c.Name+" removed")
+		case changesExemption(c) && c.New != "":
+			summary = append(summary, "route "+c.Name+" stays open during its host's maintenance")
+		case changesExemption(c):
+			summary = append(summary, "route "+c.Name+" closes during its host's maintenance")
 		case c.IsInList && c.Kind != specfields.Variable && c.Action == specfields.Removed:
 			summary = append(summary, describeRemovedEntry(c))
 		default:
@@ -155,6 +160,17 @@ func summarizeService(changes specfields.Changes, before, after *swarm.ServiceSp
 		}
 	}
 	return summary
+}
+
+// changesExemption reports whether the route of a path gets or loses "maintenance: off". That is the default, but means more if written.
+func changesExemption(c specfields.Change) bool {
+	if c.Kind != specfields.Route || c.Option != ".maintenance" || !strings.Contains(c.Name, "/") {
+		return false
+	}
+
+	label := route.Key(0, "maintenance")
+	isOn := route.BeginsMaintenance(label, c.Old) || route.BeginsMaintenance(label, c.New)
+	return !isOn && (c.Old == "" || c.New == "")
 }
 
 // nameOfList returns what a Compose file calls the list that a change belongs to.
