@@ -1,4 +1,4 @@
-// This file decides whether the new tasks of an update have to listen on some port, although no file may declare one.
+// This file decides whether a new task has to listen on some port, although no file may declare one.
 
 package dispatcher
 
@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/memberset"
 	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 	"skein/runtime/reason"
 )
 
@@ -37,17 +38,30 @@ const (
 )
 
 // mayAwaitListener reports whether a service, which may be nil, has several replicas that stand in for each other behind a VIP.
-func mayAwaitListener(svc *store.Service) bool {
-	if svc == nil || svc.Job() || svc.Spec.Labels[memberset.Label] != "" {
+func mayAwaitListener(tx store.ReadTx, svc *store.Service) bool {
+	if svc == nil || svc.Job() || svc.Spec.Labels[memberset.Label] != "" || len(svc.Vips) == 0 {
 		return false
 	}
-	return len(svc.Vips) > 0 && !hasOneReplica(svc)
+	if svc.Spec.Mode.Replicated == nil {
+		return true
+	}
+
+	// The spec of an autoscaled service may say one, however many run. A record that does not decode must not end the round.
+	replicas := 0
+	err := store.Try(func() { replicas = adjusted.Replicas(tx, svc) })
+	return err == nil && replicas != 1
+}
+
+// isRolling reports whether an update or a rollback is replacing the tasks of a service.
+func isRolling(svc *store.Service) bool {
+	state := swarm.UpdateState(svc.UpdateStatus.GetState())
+	return state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted
 }
 
 // refreshSurvey reports whether a service is being updated or rolled back, and all its tasks listened on one fixed port before.
 func (d *Dispatcher) refreshSurvey(tx store.ReadTx, serviceID string) bool {
 	svc := tx.Service(serviceID)
-	if !mayAwaitListener(svc) {
+	if !mayAwaitListener(tx, svc) {
 		delete(d.listeners.surveys, serviceID)
 		return false
 	}
@@ -65,35 +79,81 @@ func (d *Dispatcher) refreshSurvey(tx store.ReadTx, serviceID string) bool {
 	if survey.allListen || survey.revision == svc.Revision {
 		return survey.allListen
 	}
-	allListen, known := d.shareFixedPort(tx, serviceID)
-	if known {
+
+	// The only task that runs of several may be the leader of standbys. But an update that scales up from one replica has no other.
+	fewest := 2
+	if svc.Previous != nil && hasOneReplica(svc.Previous) {
+		fewest = 1
+	}
+
+	sharing, known := d.shareFixedPort(tx, serviceID)
+	allListen := sharing >= fewest
+	if allListen || known {
 		d.listeners.surveys[serviceID] = listenerSurvey{revision: svc.Revision, allListen: allListen}
 	}
 	return allListen
 }
 
-// shareFixedPort reports whether several tasks of a service run, and all listen on one fixed port. Tasks of the new version count too, so
-// that a leader that was elected during the update sees the standbys that are already replaced.
-func (d *Dispatcher) shareFixedPort(tx store.ReadTx, serviceID string) (share, known bool) {
+// siblingsListen reports whether some tasks of a service run, and all of those listen on one fixed port. It decides outside updates, as in
+// a scale-up or after a crash.
+//
+// The answer is kept for one round, so that a large batch costs one search. No longer memory is needed: a standby that has waited in vain
+// runs without the port, so no further task waits while it does.
+func (d *Dispatcher) siblingsListen(tx store.ReadTx, serviceID string) bool {
+	listen, asked := d.listeners.siblingsListen[serviceID]
+	if !asked {
+		sharing, _ := d.shareFixedPort(tx, serviceID)
+		listen = sharing > 0
+		d.listeners.siblingsListen[serviceID] = listen
+	}
+	return listen
+}
+
+// shareFixedPort returns how many running tasks of a service listen on one fixed port, or zero if one of them does not. Tasks of the new
+// version count too, so that a leader that was elected during an update sees the standbys that are already replaced.
+//
+// It leaves out the tasks of nodes that have not reported to this leader, such as the former leader's. The number is then not known for sure.
+func (d *Dispatcher) shareFixedPort(tx store.ReadTx, serviceID string) (sharing int, known bool) {
 	var common []uint32
-	running := 0
 	known = true
 	tx.EachTaskOfService(serviceID, func(t store.TaskRef) bool {
+		if t.State() != api.TaskRunning {
+			return true
+		}
 		n := d.nodes[t.NodeID()]
-		if t.State() != api.TaskRunning || n == nil || n.rec.Status.GetState() == nodeDown {
+		if n == nil || n.rec.Status.GetState() == nodeDown {
 			return true
 		}
 
 		report := d.listeners.reports[t.ID()]
-		known = report != nil || n.session != nil && n.session.reportsListeners
 		ports := slices.Concat(report.GetPorts(), report.GetUndeclaredPorts())
+		nodeHasReported := report != nil || n.session != nil && n.session.reportsListeners
+		if !nodeHasReported {
+			known = false
+			return true
+		}
+		if len(ports) == 0 && d.hasAwaitedListener(t) {
+			return true // Its ports are reported a moment after its state. The next step of a scale-up must not take it for a standby.
+		}
+
 		common = slices.DeleteFunc(ports, func(port uint32) bool {
-			return ephemeral.Includes(port) || running > 0 && !slices.Contains(common, port)
+			return ephemeral.Includes(port) || sharing > 0 && !slices.Contains(common, port)
 		})
-		running++
-		return len(common) > 0
+		if len(common) == 0 {
+			sharing = 0
+			known = true
+			return false
+		}
+		sharing++
+		return true
 	})
-	return running > 1 && len(common) > 0, known
+	return sharing, known
+}
+
+// hasAwaitedListener reports whether a running task was told to wait for a port, and has not given up on it.
+func (d *Dispatcher) hasAwaitedListener(t store.TaskRef) bool {
+	e := d.tasks[t.ID()]
+	return e != nil && e.listenerWait != noListenerWait && t.Complaint().Why().Code != reason.NotListening
 }
 
 // hasWaitedInVain reports whether a task of the service's update was let run without the port that it had waited for. The version has
@@ -125,16 +185,25 @@ func (d *Dispatcher) hasWaitedInVain(tx store.ReadTx, svc *store.Service) bool {
 
 // listenerWaitOf decides for a task that was just placed. Its node reads only the first assignment, so the answer is never revised.
 func (d *Dispatcher) listenerWaitOf(tx store.ReadTx, t *store.Task, e *taskEntry) listenerWait {
-	mayWait := t.State < api.TaskRunning && !e.routed
-	if !mayWait || !d.refreshSurvey(tx, t.ServiceID) {
+	if t.State >= api.TaskRunning || e.routed {
+		return noListenerWait
+	}
+	svc := tx.Service(t.ServiceID)
+	if !mayAwaitListener(tx, svc) || namesHealthCheck(svc.Revs[t.Revision]) {
 		return noListenerWait
 	}
 
-	svc := tx.Service(t.ServiceID)
+	var waits bool
+	if isRolling(svc) {
+		waits = d.refreshSurvey(tx, svc.Id) && !d.hasWaitedInVain(tx, svc)
+	} else {
+		waits = d.siblingsListen(tx, svc.Id)
+	}
+
 	switch {
-	case namesHealthCheck(svc.Revs[t.Revision]), d.hasWaitedInVain(tx, svc):
+	case !waits:
 		return noListenerWait
-	case len(d.listeners.portsOf(t.ServiceID)) > 0:
+	case len(d.listeners.portsOf(svc.Id)) > 0:
 		return listenerWaitIfNeeded
 	}
 	return listenerWaitOnly

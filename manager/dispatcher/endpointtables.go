@@ -242,7 +242,7 @@ func serviceRecords(svc *store.Service, routes []byte) map[string]*api.ServiceEn
 		}
 		e.Vip4, e.Vip6 = v.Addr4, v.Addr6
 	}
-	if hasOneReplica(svc) {
+	if hasOneReplica(svc.Spec) {
 		for _, e := range out {
 			e.SingleReplica = true
 		}

@@ -164,7 +164,7 @@ func mayHold(svc *store.Service) bool {
 		return false
 	}
 	dnsrr := svc.Spec.EndpointSpec != nil && svc.Spec.EndpointSpec.Mode == swarm.ResolutionModeDNSRR
-	return !dnsrr && hasOneReplica(svc)
+	return !dnsrr && hasOneReplica(svc.Spec)
 }
 
 // wantsTask is false for a service that is stopped, sleeps or was autoscaled to zero. A record of that which does not decode must not end the round.
@@ -174,8 +174,8 @@ func wantsTask(tx store.ReadTx, svc *store.Service) bool {
 	return err == nil && replicas > 0 && !stopstate.IsStopped(tx, svc)
 }
 
-func hasOneReplica(svc *store.Service) bool {
-	mode := svc.Spec.Mode.Replicated
+func hasOneReplica(spec *swarm.ServiceSpec) bool {
+	mode := spec.Mode.Replicated
 	return mode != nil && (mode.Replicas == nil || *mode.Replicas == 1)
 }
 

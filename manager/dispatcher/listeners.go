@@ -24,6 +24,8 @@ type listeners struct {
 	reports map[string]*api.TaskListeners // by live task, also if it listens nowhere
 	surveys map[string]listenerSurvey     // by service
 
+	siblingsListen map[string]bool // by service, for the current round
+
 	unrecorded  map[string]bool // the services whose entry in targetListeners may be out of date
 	isRecording bool            // a write to targetListeners is on its way
 }
@@ -45,7 +47,7 @@ func newListeners() *listeners {
 	return &listeners{
 		tasks: map[string]taskListeners{}, services: map[string]*serviceListeners{}, changed: map[string]bool{},
 		reports: map[string]*api.TaskListeners{}, surveys: map[string]listenerSurvey{},
-		unrecorded: map[string]bool{},
+		siblingsListen: map[string]bool{}, unrecorded: map[string]bool{},
 	}
 }
 
@@ -182,6 +184,7 @@ func (d *Dispatcher) refreshListeners(tx store.ReadTx, x *dirty) {
 		}
 	}
 	clear(d.listeners.changed)
+	clear(d.listeners.siblingsListen)
 
 	d.recordTargetListeners(tx)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -180,6 +181,22 @@ func TestWhoAwaitsAnyListener(t *testing.T) {
 	member := spec(func(s *swarm.ServiceSpec) { s.Labels = map[string]string{memberset.Label: "db"} })
 	dnsrr := spec(func(s *swarm.ServiceSpec) { s.EndpointSpec = &swarm.EndpointSpec{Mode: swarm.ResolutionModeDNSRR} })
 	single := spec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{} })
+	replicas := func(count uint64) step {
+		return spec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{Replicas: &count} })
+	}
+	autoscaled := spec(func(s *swarm.ServiceSpec) {
+		s.Labels = map[string]string{"skein.autoscale.min": "3", "skein.autoscale.max": "9", "skein.autoscale.cpu": "70%"}
+	})
+	checked := spec(func(s *swarm.ServiceSpec) {
+		s.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Healthcheck: &container.HealthConfig{Test: []string{"CMD", "true"}}}
+	})
+	runsOnSilentNode := func(r *rollout) {
+		r.l.node("w2")
+		change := r.creation()
+		change.GetCreateTasks().Items[0].NodeId = id("w2")
+		runs := &api.TaskReport{TaskId: r.next, NodeId: id("w2"), State: uint32(api.TaskRunning)}
+		r.l.apply(change, &api.Change{Kind: &api.Change_ReportTask{ReportTask: runs}})
+	}
 	all := listen(9000, 9000, 9000)
 	update := state(swarm.UpdateStateUpdating)
 
@@ -203,7 +220,6 @@ func TestWhoAwaitsAnyListener(t *testing.T) {
 		{name: "the last old task has ended", steps: []step{all, update, end(3)}, want: true},
 		{name: "a rollback", steps: []step{all, update, end(3), state(swarm.UpdateStatePaused), state(swarm.UpdateStateRollbackStarted)}, want: true},
 		{name: "a new leader hears of them later", steps: []step{update, all}, want: true},
-		{name: "no update", steps: []step{all}},
 		{name: "the update after", steps: []step{all, update, end(3), state(swarm.UpdateStateCompleted), update}},
 		{name: "workers", steps: []step{listen(), update}},
 		{name: "different ports", steps: []step{listen(9000, 9000, 9001), update}},
@@ -215,6 +231,29 @@ func TestWhoAwaitsAnyListener(t *testing.T) {
 		{name: "a member set", steps: []step{member, all, update}},
 		{name: "no VIP", steps: []step{dnsrr, all, update}},
 		{name: "one replica", steps: []step{single, all, update}},
+		{name: "an update that scales up from one replica", steps: []step{single, all, end(2), replicas(3), update}, want: true},
+		{name: "an update of autoscaled replicas", steps: []step{single, autoscaled, all, update}, want: true},
+
+		{name: "a scale-up", steps: []step{all}, want: true},
+		{name: "a scale-up from one task", steps: []step{all, end(2)}, want: true},
+		{name: "a scale-up from none", steps: []step{all, end(3)}},
+		{name: "a scale-up by the autoscaler", steps: []step{single, autoscaled, all}, want: true},
+		{name: "a scale-up of workers", steps: []step{listen()}},
+		{name: "a scale-up of workers with an ephemeral port", steps: []step{listen(0, 0, 40000), end(2)}},
+		{name: "a scale-up of standbys", steps: []step{listen(9000)}},
+		{name: "a scale-up of a member set", steps: []step{member, all}},
+		{name: "a scale-up with a health check", steps: []step{checked, all}},
+		{name: "a scale-up in a paused update", steps: []step{all, update, state(swarm.UpdateStatePaused)}, want: true},
+		{name: "a scale-up before any node has reported"},
+		{name: "a scale-up before another node has reported", steps: []step{all, runsOnSilentNode}, want: true},
+		{name: "an only replica is replaced", steps: []step{single, all}},
+		{name: "a crashed replica is replaced", steps: []step{all, place, crashes}, want: true},
+		{name: "the step before still waits", steps: []step{all, place}, want: true},
+		{name: "the step before runs, and its ports are yet to be reported", steps: []step{all, place, becomes(api.TaskRunning, "")}, want: true},
+		{name: "the step before has waited in vain", steps: []step{all, place, givesUp}},
+		{name: "the step before has waited in vain, and listens now", steps: []step{all, place, givesUp, listensLate}, want: true},
+		{name: "the step before has waited in vain, and has ended", steps: []step{all, place, givesUp, crashes}, want: true},
+		{name: "the siblings listen only since the step before", steps: []step{listen(), place, all}, want: true},
 
 		{name: "a task has waited in vain", steps: firstBatch(givesUp)},
 		{name: "the same as the next is placed", steps: firstBatch(givesUpAtLastMoment)},
