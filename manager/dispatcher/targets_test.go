@@ -152,6 +152,36 @@ func TestHoldFollowsAMovedTarget(t *testing.T) {
 	})
 }
 
+// Only such a task fails for a port that has moved to loopback.
+func TestWhoIsToldOfAnUpdate(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		state swarm.UpdateState
+		want  bool
+	}{
+		{name: "an update", state: swarm.UpdateStateUpdating, want: true},
+		{name: "a scale-up or a restart", state: swarm.UpdateStateCompleted},
+		{name: "a restart in a paused update", state: swarm.UpdateStatePaused},
+		{name: "a rollback", state: swarm.UpdateStateRollbackStarted},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			bubble(t, func(l *lab) {
+				r := newRollout(l, 2)
+				defer r.cancel()
+				r.listens(r.tasks[1])
+				r.passSecond()
+
+				r.writeRevision(tt.state, r.revision()+1)
+				r.create(r.revision())
+
+				if r.assigned.Updating != tt.want {
+					l.t.Errorf("the assignment says %v, want %v", r.assigned.Updating, tt.want)
+				}
+			})
+		})
+	}
+}
+
 func TestWhoAwaitsAnyListener(t *testing.T) {
 	type step = func(*rollout)
 	listen := func(ports ...uint32) step { // One for each task, or 0.
