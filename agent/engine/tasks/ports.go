@@ -105,7 +105,7 @@ func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, 
 		}
 
 		if time.Since(began) >= limit {
-			return t.giveUpOnPorts(closed, sockets["tcp"], limit)
+			return t.giveUpOnPorts(closed, sockets["tcp"], boundUDP(r.State.Pid), limit)
 		}
 		t.activity.Store(activity)
 
@@ -136,7 +136,7 @@ func (p awaitedPort) String() string {
 func (p awaitedPort) adviceIfClosed() string {
 	const ifSlow = "if the server needs longer to start, give it a health check that connects to it"
 	if p.anyFixed {
-		return "earlier tasks listened on one; if this version has closed it on purpose, there is nothing to do; " + ifSlow
+		return "other tasks have listened on one; if this is a standby, or if this version has closed it on purpose, there is nothing to do; " + ifSlow
 	}
 	return "earlier tasks listened there; if this version has closed it on purpose, remove it from ports, expose and EXPOSE; " + ifSlow
 }
@@ -195,9 +195,9 @@ func portWait(r record.Container, closed []awaitedPort, tcp []diag.Socket) time.
 	return servedPortWait
 }
 
-// giveUpOnPorts fails a new version that has moved a published port to loopback, or is astray. Any other task runs with a note. It is not
-// decided earlier, because the images of databases run a temporary server on loopback while they set up.
-func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, waited time.Duration) (note string, _ error) {
+// giveUpOnPorts fails a new version that is astray, or has moved to loopback a published port or all that it serves. Any other task runs
+// with a note. It is not decided earlier, because the images of databases run a temporary server on loopback while they set up.
+func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp, udp []diag.Socket, waited time.Duration) (note string, _ error) {
 	var names []string
 	cause := "the target port is another, or the process does not listen"
 	for _, p := range closed {
@@ -212,8 +212,13 @@ func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, wait
 			continue
 		}
 		cause = fmt.Sprintf("the task listens on %s only: have the server listen on 0.0.0.0:%d", tcp[onLoopback].Local, p.number)
-		if p.published && t.a.Updating {
+		switch {
+		case !t.a.Updating:
+		case p.published:
 			return "", reason.NotListening.Mark(fmt.Errorf("port %d is published, but %s", p.number, cause))
+		case !isReachable(tcp, udp):
+			const ifOnPurpose = "if no other service needs the port, remove it from expose and EXPOSE"
+			return "", reason.NotListening.Mark(fmt.Errorf("earlier tasks served port %d, but %s; %s", p.number, cause, ifOnPurpose))
 		}
 	}
 
@@ -223,6 +228,12 @@ func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, wait
 
 	slices.Sort(names)
 	return fmt.Sprintf("nothing listens on %s after %v: %s", strings.Join(slices.Compact(names), ", "), waited, cause), nil
+}
+
+// isReachable reports whether a task listens on anything beyond loopback. If so, a port that it has moved to loopback may be a debugger's.
+func isReachable(tcp, udp []diag.Socket) bool {
+	// Any TCP port counts, since gRPC's 50051 is among the ephemeral ones. A UDP socket on such a port is most likely a client's.
+	return len(portsBeyondLoopback(tcp)) > 0 || slices.ContainsFunc(udp, isFixedListener)
 }
 
 // boundUDP lists the UDP sockets in the network namespace of a process. One that has ended has none.

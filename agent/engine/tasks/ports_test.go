@@ -100,9 +100,13 @@ func TestReadyAwaitsPorts(t *testing.T) {
 			served: ports{80, 3000}, published: ports{3000, 3001}, want: warns, seconds: 30},
 		{name: "a published port moves to loopback", server: loopback, served: ports{80}, published: ports{80}, updating: true, want: fails, seconds: 30},
 		{name: "loopback outside an update", server: loopback, served: ports{80}, published: ports{80}, want: warns, seconds: 30},
-		{name: "an exposed port moves to loopback", server: loopback, served: ports{80}, updating: true, want: warns, seconds: 30},
+		{name: "an exposed port moves to loopback", server: loopback, served: ports{80}, updating: true, want: fails, seconds: 30},
+		{name: "the same without a health check", server: server{later: "127.0.0.1:80"}, served: ports{80}, updating: true, want: fails, seconds: 60},
+		{name: "the same outside an update", server: loopback, served: ports{80}, want: warns, seconds: 30},
+		{name: "the same once it is no longer exposed", server: server{later: "127.0.0.1:80", exposesNothing: true},
+			served: ports{80}, updating: true, want: ready},
 		{name: "an undeclared port", server: undeclared(""), anyListener: true, want: ready, seconds: 20},
-		{name: "an undeclared port outside an update", server: undeclared(""), want: ready},
+		{name: "an undeclared port that the leader does not ask for", server: undeclared(""), want: ready},
 		{name: "loopback and ephemeral ports come first", server: undeclared("127.0.0.1:9000 0.0.0.0:40000"), anyListener: true, want: ready, seconds: 20},
 		{name: "an undeclared port is dropped", anyListener: true, want: warns, seconds: 60, advice: "on purpose, there is nothing to do"},
 		{name: "a health check goes before any port", server: loopback, anyListener: true, want: ready},
@@ -139,6 +143,38 @@ func TestReadyAwaitsPorts(t *testing.T) {
 					t.Errorf("the warning is %q, want %q in it", note, tt.advice)
 				}
 			})
+		})
+	}
+}
+
+func TestExposedPortOnLoopback(t *testing.T) {
+	const failure = "earlier tasks served port 80, but the task listens on 127.0.0.1:80 only: have the server listen on 0.0.0.0:80; " +
+		"if no other service needs the port, remove it from expose and EXPOSE"
+	for _, tt := range []struct {
+		name     string
+		tcp, udp string
+		fails    bool
+	}{
+		{name: "it listens on nothing else", tcp: "127.0.0.1:80", fails: true},
+		{name: "its other ports are on loopback too", tcp: "127.0.0.1:80 [::1]:3000", udp: "127.0.0.1:53", fails: true},
+		{name: "it is a client of UDP", tcp: "127.0.0.1:80", udp: "0.0.0.0:40000", fails: true},
+		{name: "it is a server's debug port", tcp: "127.0.0.1:80 0.0.0.0:3000"},
+		{name: "it is a gRPC server's debug port", tcp: "127.0.0.1:80 [::]:50051"},
+		{name: "it is a DNS server's debug port", tcp: "127.0.0.1:80", udp: "0.0.0.0:53"},
+		{name: "it is closed, and another is on loopback", tcp: "127.0.0.1:3000"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := new(server).start(&api.Assignment{Updating: true})
+			closed := []awaitedPort{{protocol: "tcp", number: 80, served: true}}
+
+			note, err := c.giveUpOnPorts(closed, sockets(tt.tcp), sockets(tt.udp), time.Minute)
+
+			switch {
+			case tt.fails && (err == nil || err.Error() != failure):
+				t.Errorf("got %q, %v; want the error %q", note, err, failure)
+			case !tt.fails && (err != nil || note == ""):
+				t.Errorf("got %q, %v; want only a warning", note, err)
+			}
 		})
 	}
 }
