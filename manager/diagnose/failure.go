@@ -87,7 +87,7 @@ func (s *service) startFailure(t api.Task) Finding {
 		return problem("port-taken", s.republish(why.Name).WithNote("Or stop the program that uses the port."), "port %s is taken on node %s", why.Name, host)
 	case reason.NotListening:
 		fix := Fix{}.WithNote("Correct the port's target, or have the server listen on it at 0.0.0.0. A slower server needs a start_period.")
-		return problem("target-port", fix, "a new task does not listen on its published port")
+		return problem("target-port", fix, "a new task does not listen on its published or exposed port")
 	case reason.WaitsForVolume:
 		fix := Fix{}.WithNote("The task starts by itself as soon as it can use the volume.")
 		return problem("volume", fix, "its task waits for a volume on node %s", host)

@@ -22,7 +22,7 @@ func TestWhyATaskMissesItsPublishedPort(t *testing.T) {
 	}{
 		{name: "it waits", state: swarm.TaskStateStarting, message: "waiting for port 8000", want: "starting: waiting for port 8000"},
 		{name: "it has failed", state: swarm.TaskStateFailed, message: "failed", err: "port 8080:8000 is published", why: reason.NotListening,
-			want: "a new task does not listen on its published port"},
+			want: "a new task does not listen on its published or exposed port"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newWorld()
