@@ -12,6 +12,11 @@ import (
 func (a *Agent) tellListeners(ctx context.Context, out chan<- *api.ListenerBatch) {
 	source, ok := a.cfg.Executor.(task.ListenerSource)
 	if !ok {
+		// A new leader would otherwise hold tasks back while it waits for this node's first report.
+		select {
+		case out <- &api.ListenerBatch{}:
+		case <-ctx.Done():
+		}
 		return
 	}
 

@@ -35,6 +35,7 @@ const (
 	noListenerWait       listenerWait = iota
 	listenerWaitIfNeeded              // its node will most likely go by a declared port
 	listenerWaitOnly                  // nothing else is known to keep it from being ready
+	listenerWaitUnknown               // it is told nothing yet: see firstreports.go
 )
 
 // mayAwaitListener reports whether a service, which may be nil, has several replicas that stand in for each other behind a VIP.
@@ -94,19 +95,33 @@ func (d *Dispatcher) refreshSurvey(tx store.ReadTx, serviceID string) bool {
 	return allListen
 }
 
-// siblingsListen reports whether some tasks of a service run, and all of those listen on one fixed port. It decides outside updates, as in
-// a scale-up or after a crash.
+// waitBesideSiblings decides outside updates, as in a scale-up or after a crash: a task waits if some tasks of its service run, and all
+// of those listen on one fixed port.
 //
 // The answer is kept for one round, so that a large batch costs one search. No longer memory is needed: a standby that has waited in vain
 // runs without the port, so no further task waits while it does.
-func (d *Dispatcher) siblingsListen(tx store.ReadTx, serviceID string) bool {
-	listen, asked := d.listeners.siblingsListen[serviceID]
-	if !asked {
-		sharing, _ := d.shareFixedPort(tx, serviceID)
-		listen = sharing > 0
-		d.listeners.siblingsListen[serviceID] = listen
+func (d *Dispatcher) waitBesideSiblings(tx store.ReadTx, serviceID string) listenerWait {
+	if wait, asked := d.listeners.waitsOfRound[serviceID]; asked {
+		return wait
 	}
-	return listen
+
+	wait := noListenerWait
+	switch sharing, known := d.shareFixedPort(tx, serviceID); {
+	case sharing > 0:
+		wait = d.waitFor(serviceID)
+	case !known && d.firstReports.isAwaited:
+		wait = listenerWaitUnknown
+	}
+	d.listeners.waitsOfRound[serviceID] = wait
+	return wait
+}
+
+// waitFor returns the kind of wait for a task of a service whose tasks listen.
+func (d *Dispatcher) waitFor(serviceID string) listenerWait {
+	if len(d.listeners.portsOf(serviceID)) > 0 {
+		return listenerWaitIfNeeded
+	}
+	return listenerWaitOnly
 }
 
 // shareFixedPort returns how many running tasks of a service listen on one fixed port, or zero if one of them does not. Tasks of the new
@@ -193,20 +208,13 @@ func (d *Dispatcher) listenerWaitOf(tx store.ReadTx, t *store.Task, e *taskEntry
 		return noListenerWait
 	}
 
-	var waits bool
-	if isRolling(svc) {
-		waits = d.refreshSurvey(tx, svc.Id) && !d.hasWaitedInVain(tx, svc)
-	} else {
-		waits = d.siblingsListen(tx, svc.Id)
-	}
-
 	switch {
-	case !waits:
-		return noListenerWait
-	case len(d.listeners.portsOf(svc.Id)) > 0:
-		return listenerWaitIfNeeded
+	case !isRolling(svc):
+		return d.waitBesideSiblings(tx, svc.Id)
+	case d.refreshSurvey(tx, svc.Id) && !d.hasWaitedInVain(tx, svc):
+		return d.waitFor(svc.Id)
 	}
-	return listenerWaitOnly
+	return noListenerWait
 }
 
 func namesHealthCheck(spec *swarm.ServiceSpec) bool {

@@ -121,6 +121,7 @@ type Dispatcher struct {
 		services map[string]bool
 	}
 	firstStarts  firstStartPeriods
+	firstReports firstReports
 	ends         *orchestrator.EndRules // as of endsAt
 	endsStale    bool
 	endsAt       time.Time
@@ -175,6 +176,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.writer.run(ctx) })
 	d.dirty.all = true
 	d.flush()
+	d.awaitFirstReports()
 	d.loop(ctx)
 	close(d.done)
 	d.creds.stop()

@@ -85,6 +85,7 @@ func (l *lab) elect() {
 	}})
 	done := make(chan struct{})
 	go func() { defer close(done); _ = d.Run(ctx) }()
+	synctest.Wait() // for its first round, which tells the tasks of a former leader from its own
 
 	l.d = d
 	l.front.Set(d)

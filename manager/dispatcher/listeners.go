@@ -24,7 +24,7 @@ type listeners struct {
 	reports map[string]*api.TaskListeners // by live task, also if it listens nowhere
 	surveys map[string]listenerSurvey     // by service
 
-	siblingsListen map[string]bool // by service, for the current round
+	waitsOfRound map[string]listenerWait // by service: see waitBesideSiblings
 
 	unrecorded  map[string]bool // the services whose entry in targetListeners may be out of date
 	isRecording bool            // a write to targetListeners is on its way
@@ -47,7 +47,7 @@ func newListeners() *listeners {
 	return &listeners{
 		tasks: map[string]taskListeners{}, services: map[string]*serviceListeners{}, changed: map[string]bool{},
 		reports: map[string]*api.TaskListeners{}, surveys: map[string]listenerSurvey{},
-		siblingsListen: map[string]bool{}, unrecorded: map[string]bool{},
+		waitsOfRound: map[string]listenerWait{}, unrecorded: map[string]bool{},
 	}
 }
 
@@ -127,6 +127,8 @@ func (d *Dispatcher) assignListeners(a *api.Assignment, svc *store.Service) {
 // noteListeners takes what a node says of its own tasks.
 func (d *Dispatcher) noteListeners(n *node, batch *api.ListenerBatch) {
 	n.session.reportsListeners = true
+	d.retryHeldTasks()
+
 	d.cfg.Store.View(func(tx store.ReadTx) {
 		for _, report := range batch.GetTasks() {
 			t, exists := tx.TaskRef(report.TaskId)
@@ -184,7 +186,7 @@ func (d *Dispatcher) refreshListeners(tx store.ReadTx, x *dirty) {
 		}
 	}
 	clear(d.listeners.changed)
-	clear(d.listeners.siblingsListen)
+	clear(d.listeners.waitsOfRound)
 
 	d.recordTargetListeners(tx)
 }

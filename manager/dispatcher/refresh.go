@@ -313,6 +313,10 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 	case e == nil:
 		e = &now
 		e.listenerWait = d.listenerWaitOf(tx, t, e)
+		if e.listenerWait == listenerWaitUnknown {
+			d.firstReports.heldTasks[id] = true
+			return
+		}
 		e.needsTarget = needsTarget(tx, t)
 		d.tasks[id] = e
 	case e.node != now.node: // never a live one: tasks do not move
