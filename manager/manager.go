@@ -16,6 +16,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,6 +44,7 @@ import (
 	"skein/manager/headroom"
 	"skein/manager/images"
 	"skein/manager/images/login"
+	"skein/manager/metrichost"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -194,11 +196,20 @@ func New(cfg Config) (*Manager, error) {
 			volume.CheckCluster,
 		},
 	}
-	m.srv.control = control.New(controlConfig)
+	m.srv.control = control.New(m.checkingMetricHosts(controlConfig))
 	m.srv.local = map[*grpc.ServiceDesc]any{&api.Control_ServiceDesc: m.srv.control, &api.Membership_ServiceDesc: m.srv.members,
 		&api.Images_ServiceDesc: m.srv.images, &api.Users_ServiceDesc: m.srv.users}
 	addFeatures(m, controlConfig)
 	return m, nil
+}
+
+// checkingMetricHosts adds the check for a service that is written on its own. A plan checks all services of its stack together.
+func (m *Manager) checkingMetricHosts(cfg control.Config) control.Config {
+	check := func(spec *swarm.ServiceSpec) error {
+		return metrichost.Checker{Store: m.store}.Check(context.Background(), spec)
+	}
+	cfg.Checks = append(slices.Clone(cfg.Checks), check)
+	return cfg
 }
 
 // ServerOptions are the interceptors of the gRPC server that Register is called with.

@@ -25,6 +25,8 @@ type Env struct {
 	DialNode func(id, addr string) (*grpc.ClientConn, error)
 	// OpenPacked reads the layer of an image of package packed, which it fetches from other nodes if need be. May be nil.
 	OpenPacked func(ctx context.Context, image string) (io.ReadCloser, error)
+	// LookupHost returns the addresses of a host; nil: the machine's resolver does.
+	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// Headroom measures what the nodes have left. May be nil.
 	Headroom *headroom.Meter
 	Log      *slog.Logger

@@ -119,6 +119,9 @@ func (m *Maker) plan(ctx context.Context, req *Request) (*planner, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := m.checkMetricHosts(ctx, req); err != nil {
+		return nil, err
+	}
 	if err := m.searchPackedFiles(ctx, p); err != nil {
 		return nil, err
 	}
