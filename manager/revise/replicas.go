@@ -16,6 +16,14 @@ func NamesReplicas(spec *swarm.ServiceSpec) bool {
 	return spec.Mode != swarm.ServiceMode{}
 }
 
+// ReplicasIn returns the number that a spec gives a replicated service; nil if it gives none.
+func ReplicasIn(spec *swarm.ServiceSpec) *uint64 {
+	if spec == nil || spec.Mode.Replicated == nil {
+		return nil
+	}
+	return spec.Mode.Replicated.Replicas
+}
+
 // ScaledToZero reports whether a service has no replicas, and no autoscaling that would start one.
 func ScaledToZero(spec *swarm.ServiceSpec) bool {
 	return replicasOf(spec) == 0 && !load.Autoscaled(spec)
@@ -39,18 +47,59 @@ func keepAutoscaledReplicas(r *revision, d *draft) {
 	}
 }
 
-// keepUnnamedReplicas gives a service its current number of replicas if its file leaves that open.
-func keepUnnamedReplicas(r *revision, d *draft) {
+// keepReplicas gives a service its current number of replicas, unless its file asks for a change.
+func keepReplicas(r *revision, d *draft) {
 	keepAutoscaledReplicas(r, d)
-	hasCount := d.have != nil && d.have.Spec.Mode.Replicated != nil && !load.Autoscaled(d.have.Spec)
-	if !hasCount || d.DockerDefaults || NamesReplicas(d.Spec) {
+
+	isGlobalOrJob := d.Spec.Mode.Replicated == nil && NamesReplicas(d.Spec)
+	if d.have == nil || d.have.Spec.Mode.Replicated == nil || isGlobalOrJob || d.DockerDefaults {
 		return
 	}
-	name := d.Spec.Name
-	if r.Deploys.NamedReplicas(name) {
-		return // Removing that line from the file asks for one replica.
+
+	if d.Spec.Mode.Replicated == nil {
+		d.Spec.Mode.Replicated = &swarm.ReplicatedService{} // The default mode. Only it can be autoscaled.
 	}
-	d.scale(replicasOf(d.have.Spec))
+	asked := ReplicasIn(d.Spec)
+	askedBefore := r.Deploys.FileReplicas(d.Spec.Name)
+	isAskedAgain := asked != nil && askedBefore != nil && *asked == *askedBefore
+	current := replicasOf(d.have.Spec)
+
+	switch {
+	case load.Autoscaled(d.have.Spec):
+		// When autoscaling ends, the file decides. While it lasts, only a new number deserves the warning that it has no effect.
+		if asked == nil || isAskedAgain {
+			load.KeepReplicas(d.Spec, d.have.Spec)
+		}
+	case load.Autoscaled(d.Spec):
+		// People delete "replicas" when they add "autoscale", and do not mean one replica by that.
+		if asked == nil || isAskedAgain && current > *asked {
+			d.scale(max(current, 1))
+		}
+		d.scaleIntoBounds()
+	case asked == nil && askedBefore != nil:
+		// Removing that line from the file asks for one replica.
+	case asked == nil:
+		d.scale(current)
+		r.decideStopped(d)
+	case isAskedAgain && current > *asked:
+		// A lower number is not kept, or a site would stay on the one replica that somebody has left it with after debugging.
+		d.scale(current)
+		r.say(project.Informs, `service %s stays scaled to %d, as set by hand: return to the file's number with "skein scale %[1]s=%[3]d"`, d.Spec.Name, current, *asked)
+	}
+}
+
+// scaleIntoBounds gives a service that begins to be autoscaled the number that it will run, so that its plan shows no other.
+func (d *draft) scaleIntoBounds() {
+	bounds, err := load.ParseAutoscale(d.Spec.Labels)
+	if err != nil {
+		return // The plan refuses these labels next.
+	}
+	d.scale(max(uint64(bounds.Min), min(replicasOf(d.Spec), uint64(bounds.Max))))
+}
+
+// decideStopped starts a service that was scaled to zero, or says that it stays so.
+func (r *revision) decideStopped(d *draft) {
+	name := d.Spec.Name
 	switch {
 	case !ScaledToZero(d.Spec):
 	case d.Changed && takesRequests(d.Spec):

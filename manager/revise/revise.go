@@ -72,8 +72,8 @@ type Change struct {
 type Deploys interface {
 	// Specs yields those of all revisions, the newest first.
 	Specs() iter.Seq[*swarm.ServiceSpec]
-	// NamedReplicas reports whether the file that a service was last deployed from has set its replicas.
-	NamedReplicas(service string) bool
+	// FileReplicas returns the replicas in the file that a service was last deployed from; nil if that has set none.
+	FileReplicas(service string) *uint64
 	// SetMaintenance reports whether the maintenance of a route comes from a file.
 	SetMaintenance(service string, r route.Route) bool
 }
@@ -90,7 +90,7 @@ type Wanted struct {
 	VariablesFailed bool
 	// UndoesVariables says that a person rolls back a service which has no earlier version, only earlier variables.
 	UndoesVariables bool
-	// DockerDefaults says that a file without replicas asks for one.
+	// DockerDefaults says that a file gets its replicas whatever was set by hand, and one if it names none.
 	DockerDefaults bool
 	// Changed says that a file changes the service. It only matters for one that has no replicas.
 	Changed bool

@@ -25,7 +25,7 @@ var table = []struct {
 	rules  [intents]rule
 }{
 	{Replicas, []Stage{AtOnce, Choosing, Planning, Sending}, [intents]rule{
-		FromFile:   each(keepUnnamedReplicas),
+		FromFile:   each(keepReplicas),
 		ByHand:     each(keepAutoscaledReplicas),
 		BackToGood: each(keepScaling),
 	}},

@@ -97,7 +97,7 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 func (c *cluster) elect() {
 	cfg := control.Config{Store: c.store, Managers: plan.Alone{}, Observer: func() control.Observer { return softStates{c: c} }, Logger: slog.New(slog.DiscardHandler)}
 	cfg.CheckReturn = c.checkReturn
-	f := New(feature.Env{Store: c.store, OpenPacked: c.openPacked, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
+	f := New(feature.Env{Store: c.store, OpenPacked: c.openPacked, LookupHost: lookUpNoHost, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.logs.DialContext(ctx) }))
 	}}, cfg, c.answers, nil)

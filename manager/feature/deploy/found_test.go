@@ -24,7 +24,7 @@ func TestChangesOfADeployAreThoseOfItsPlan(t *testing.T) {
 		{"after two that were rolled back", "deploy a; deploy sick; deploy crash", "deploy b"},
 		{"after one that failed and stayed", "deploy a; deploy sick failure=pause", "deploy b"},
 		{"after one that never came to a service", "deploy a; deploy b db=sick after=db failure=pause", "deploy c"},
-		{"after scaling", "deploy a replicas=2; scale 5", "deploy b replicas=2"},
+		{"after scaling", "deploy a replicas=2; scale 5", "deploy b replicas=3"},
 		{"after an update by hand", "deploy a; update b", "deploy c"},
 		{"after the services were removed", "deploy a; rm", "deploy b"},
 	} {

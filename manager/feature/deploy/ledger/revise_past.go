@@ -16,6 +16,7 @@ import (
 
 // pastDeploys implements revise.Deploys. Each service of a stack asks, so it decodes each document only once.
 type pastDeploys struct {
+	tx          store.ReadTx
 	newestFirst func() []pastDeploy
 }
 
@@ -25,7 +26,7 @@ type pastDeploy struct {
 }
 
 func pastDeploysOf(tx store.ReadTx, stack string) pastDeploys {
-	return pastDeploys{newestFirst: sync.OnceValue(func() (deploys []pastDeploy) {
+	return pastDeploys{tx: tx, newestFirst: sync.OnceValue(func() (deploys []pastDeploy) {
 		for _, rec := range History(tx, stack) {
 			services := sync.OnceValue(func() map[string]Service { return Revisions.Get(tx, rec.ID).Value.Services })
 			deploys = append(deploys, pastDeploy{Record: rec, services: services})
@@ -45,24 +46,6 @@ func (d pastDeploys) Specs() iter.Seq[*swarm.ServiceSpec] {
 			}
 		}
 	}
-}
-
-func (d pastDeploys) NamedReplicas(name string) bool {
-	for _, rec := range d.newestFirst() {
-		if rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.Step(name) == nil {
-			continue
-		}
-		svc := rec.services()[name]
-		if svc.NamesReplicas != nil {
-			return *svc.NamesReplicas
-		}
-		if rec.Source != project.FromRollback {
-			// Docker's client and releases before 0.9.0 do not say. They write one replica for a file that names none.
-			replicas, replicated := ReplicasOfSpec(svc.Spec)
-			return replicated && replicas != 1
-		}
-	}
-	return false
 }
 
 // SetMaintenance looks at the last good deploy of the service, and at those since.

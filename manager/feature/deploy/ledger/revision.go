@@ -42,6 +42,10 @@ type Service struct {
 	NamesStopFirst *bool `json:",omitempty"` // whether its file says so; nil: the note in force stays
 	NamesReplicas  *bool `json:",omitempty"` // whether its file sets them; nil: not known
 
+	// FileReplicas is the number in its file. Spec has a higher one if the deploy has kept what was set by hand.
+	// Releases before 0.17.0, Docker's client, changes of variables and updates by hand leave it out.
+	FileReplicas *uint64 `json:",omitempty"`
+
 	AskedLabels map[string]string `json:",omitempty"` // those of the project, if Spec has others: see revise.Revised
 }
 

@@ -59,9 +59,33 @@ func (p *planner) revise(wanted []revise.Wanted) (result revise.Result) {
 	return result
 }
 
+// recordFileReplicas notes in the target what the files say about replicas, since its specs may have numbers that were set by hand.
+func (p *planner) recordFileReplicas(services []project.Service) {
+	var earlier map[string]*uint64
+	if p.Intent == project.IntentRollback {
+		p.view(func(tx store.ReadTx) {
+			earlier = ledger.FileReplicasAt(tx, p.Stack, p.ReturnsTo.Revision, ledger.SortedKeys(p.Earlier.Services))
+		})
+	}
+
+	for _, want := range services {
+		name := want.Spec.Name
+		svc := p.target.Services[name]
+		switch {
+		case p.Intent.BringsFiles():
+			svc.NamesReplicas = new(revise.NamesReplicas(&want.Spec))
+			svc.FileReplicas = revise.ReplicasIn(&want.Spec)
+		case p.Intent == project.IntentRollback:
+			svc.NamesReplicas = p.Earlier.Services[name].NamesReplicas
+			svc.FileReplicas = earlier[name]
+		}
+		p.target.Services[name] = svc
+	}
+}
+
 func (p *planner) tell(warnings []revise.Warning) {
 	for _, w := range warnings {
-		// A service that was stopped or put into maintenance by hand does not serve what this deploy brings.
+		// A service that was scaled or put into maintenance by hand does not run as its file says, which each deploy must tell.
 		isSetByHand := w.About == revise.Replicas || w.About == revise.Maintenance
 		if isSetByHand {
 			p.Event(w.Severity, "%s", w.Text)

@@ -58,6 +58,7 @@ func (p *planner) planServices(ctx context.Context) error {
 			p.target.Services[st.Name] = asSent
 		}
 	}
+	p.recordFileReplicas(services)
 	p.view(func(tx store.ReadTx) { // without the networks that no service is on any more
 		clear(p.target.Networks)
 		for _, svc := range p.target.Services {
@@ -105,10 +106,6 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 		return err
 	}
 	svc.DependsOn, svc.AskedLabels = want.DependsOn, revised.AskedLabels
-	svc.NamesReplicas = new(revise.NamesReplicas(&want.Spec))
-	if p.Intent == project.IntentRollback {
-		svc.NamesReplicas = p.Earlier.Services[name].NamesReplicas
-	}
 	p.view(func(tx store.ReadTx) {
 		svc.NamesStopFirst = p.namesStopFirst(want)
 		svc.Rules = p.planUpdateRules(tx, want, svc.Spec)

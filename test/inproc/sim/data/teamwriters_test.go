@@ -50,13 +50,20 @@ func (t *team) readWeb() (svc *store.Service, settings map[string]string) {
 	return svc, settings
 }
 
-// deployCheckout demands that a deploy writes its replicas. It starts a web that was scaled to zero.
-// The replicas that it found may return with its rollback.
-func (t *team) deployCheckout(checkout, image string) error {
-	replicas := fmt.Sprint(t.replicasOfFile())
+// replicasAfterDeploy is the file's number, or a higher one that was set by hand. A deploy starts a web that was scaled to zero.
+func (t *team) replicasAfterDeploy() (replicas string) {
 	if t.fileHas(leavesReplicasOpen) {
 		t.locked(func() { replicas = t.lastReplicas })
+		return replicas
 	}
+
+	svc, _ := t.readWeb()
+	return fmt.Sprint(max(t.replicasOfFile(), int(*svc.Spec.Mode.Replicated.Replicas)))
+}
+
+// deployCheckout demands that a deploy writes the right replicas. Those that it found may return with its rollback.
+func (t *team) deployCheckout(checkout, image string) error {
+	replicas := t.replicasAfterDeploy()
 	t.beginDeployOfPolicies()
 	err := t.ask(replicaCount, replicas, func() (string, error) {
 		return "", t.deployProject("shop", t.readCheckout("shop", checkout, image))
