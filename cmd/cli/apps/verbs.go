@@ -152,7 +152,7 @@ func ScaleCommand(d daemon.Client, serviceScale *cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "scale SERVICE|STACK=REPLICAS...", Short: "Set the replicas of a service or stack", Args: cobra.MinimumNArgs(1), ValidArgsFunction: CompleteNames(d),
 		Long: "Set the replicas of a service or stack. For a stack, this scales only the services that have a route and write to no volume.\n" +
-			"The next deploy restores the replica counts of the Compose file.",
+			"\"skein deploy\" keeps a higher number than the Compose file has, until the file's number changes. It does not keep a lower one.",
 	}
 	cmd.Flags().BoolP("detach", "d", false, "Do not wait for the tasks")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -13,7 +13,7 @@ await 6/6 replicas hello_web
 said 'v1 listening'
 @run curl
 said v2
-prints 3/3 replicas hello_web
+prints 6/6 replicas hello_web
 @run skein rollback
 await v1 curl -sm 5 "http://$NODE_ADDRESS:8080/"
 
