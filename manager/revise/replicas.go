@@ -8,6 +8,13 @@ import (
 	"skein/manager/api/route"
 )
 
+// FileReplicas is what an earlier file has said about the replicas of a service.
+type FileReplicas struct {
+	Number *uint64 // nil: it named none
+	// MayBeDefault marks a 1 from Docker's client or a release before 0.9.0, which also write that for a file that names none.
+	MayBeDefault bool
+}
+
 // NamesReplicas reports whether the spec of a file says how many tasks run.
 func NamesReplicas(spec *swarm.ServiceSpec) bool {
 	if replicated := spec.Mode.Replicated; replicated != nil {
@@ -60,8 +67,8 @@ func keepReplicas(r *revision, d *draft) {
 		d.Spec.Mode.Replicated = &swarm.ReplicatedService{} // The default mode. Only it can be autoscaled.
 	}
 	asked := ReplicasIn(d.Spec)
-	askedBefore := r.Deploys.FileReplicas(d.Spec.Name)
-	isAskedAgain := asked != nil && askedBefore != nil && *asked == *askedBefore
+	before := r.Deploys.FileReplicas(d.Spec.Name)
+	isAskedAgain := asked != nil && before.Number != nil && *asked == *before.Number
 	current := replicasOf(d.have.Spec)
 
 	switch {
@@ -76,7 +83,7 @@ func keepReplicas(r *revision, d *draft) {
 			d.scale(max(current, 1))
 		}
 		d.scaleIntoBounds()
-	case asked == nil && askedBefore != nil:
+	case asked == nil && before.Number != nil && !before.MayBeDefault:
 		// Removing that line from the file asks for one replica.
 	case asked == nil:
 		d.scale(current)

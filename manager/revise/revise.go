@@ -72,8 +72,8 @@ type Change struct {
 type Deploys interface {
 	// Specs yields those of all revisions, the newest first.
 	Specs() iter.Seq[*swarm.ServiceSpec]
-	// FileReplicas returns the replicas in the file that a service was last deployed from; nil if that has set none.
-	FileReplicas(service string) *uint64
+	// FileReplicas returns the replicas in the file that a service was last deployed from.
+	FileReplicas(service string) FileReplicas
 	// SetMaintenance reports whether the maintenance of a route comes from a file.
 	SetMaintenance(service string, r route.Route) bool
 }

@@ -77,6 +77,7 @@ func TestADeployKeepsMoreReplicasThatWereSetByHand(t *testing.T) {
 		{"after a rollback to an update by hand", launch + "update b; deploy c replicas=2; rollback; deploy d replicas=2", 5},
 		{"after the service's rollback", launch + "deploy b replicas=2; service-rollback; deploy c replicas=2", 5},
 
+		{"one replica from a client that does not say whether the file names it", "deploy a replicas=1; scale 5; as-released; deploy b replicas=1", 5},
 		{"deployed by 0.16.0", launch + "as-0.16; deploy b replicas=2; deploy c replicas=2", 5},
 		{"deployed by 0.16.0, and the file changes", launch + "as-0.16; deploy b replicas=3", 3},
 		{"after a rollback to a revision of 0.16.0", launch + "as-0.16; deploy b replicas=2; rollback-to-1; deploy c replicas=2", 5},

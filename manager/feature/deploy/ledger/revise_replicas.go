@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"cmp"
+
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/revise"
@@ -11,7 +13,7 @@ import (
 // This file tells which replicas the earlier files of a stack have asked for.
 
 // FileReplicas skips the deploys whose number is not in force. Otherwise the retry of an edit would look like an unchanged file.
-func (d pastDeploys) FileReplicas(name string) *uint64 {
+func (d pastDeploys) FileReplicas(name string) revise.FileReplicas {
 	for _, rec := range d.newestFirst() {
 		if rec.State == project.RolledBack {
 			continue
@@ -20,7 +22,7 @@ func (d pastDeploys) FileReplicas(name string) *uint64 {
 			return replicas
 		}
 	}
-	return nil
+	return revise.FileReplicas{}
 }
 
 // FileReplicasAt returns, by service, the replicas in the files that a revision goes back to. A rollback to it stands for those files.
@@ -35,7 +37,7 @@ func FileReplicasAt(tx store.ReadTx, stack string, revision uint64, services []s
 				continue
 			}
 			if replicas, isKnown := rec.fileReplicas(name); isKnown {
-				byService[name] = replicas
+				byService[name] = replicas.Number
 				break
 			}
 		}
@@ -43,27 +45,25 @@ func FileReplicasAt(tx store.ReadTx, stack string, revision uint64, services []s
 	return byService
 }
 
-// fileReplicas returns the number in the deploy's file; nil if that has none. It is not known if the deploy had no file for the service.
-func (rec pastDeploy) fileReplicas(name string) (replicas *uint64, isKnown bool) {
-	if rec.Source == project.FromEnv || rec.Step(name) == nil {
-		return nil, false
+// fileReplicas returns what the deploy's file has said. That is not known if the deploy had no file for the service.
+func (rec pastDeploy) fileReplicas(name string) (_ revise.FileReplicas, isKnown bool) {
+	// docker stack deploy has no content while it is sending.
+	if rec.Source == project.FromEnv || rec.Step(name) == nil || rec.services() == nil {
+		return revise.FileReplicas{}, false
 	}
 
 	svc := rec.services()[name]
-	written := revise.ReplicasIn(svc.Spec)
-	switch {
-	case svc.FileReplicas != nil:
-		return svc.FileReplicas, true
-	case svc.NamesReplicas != nil && *svc.NamesReplicas:
-		return written, true // Releases before 0.17.0 always wrote the file's number.
-	case svc.NamesReplicas != nil:
-		return nil, true
-	case rec.Source == project.FromRollback:
-		return nil, false
-	case written != nil && *written == 1:
-		return nil, true // Docker's client and releases before 0.9.0 do not say. They write one replica for a file that names none.
+	if svc.NamesReplicas == nil && svc.FileReplicas == nil && rec.Source == project.FromRollback {
+		return revise.FileReplicas{}, false
 	}
-	return written, true
+	if svc.NamesReplicas != nil && !*svc.NamesReplicas {
+		return revise.FileReplicas{}, true
+	}
+
+	// Docker's client and releases before 0.17.0 store no number of their own, but always write the file's.
+	number := cmp.Or(svc.FileReplicas, revise.ReplicasIn(svc.Spec))
+	isOne := number != nil && *number == 1
+	return revise.FileReplicas{Number: number, MayBeDefault: isOne && svc.NamesReplicas == nil}, true
 }
 
 // lostItsReplicas reports whether a service has another number than the deploy meant it to have, although nobody has scaled it.
