@@ -77,7 +77,9 @@ services:
 	defer u.visitByRoute("halfbad.test/slot")()
 	u.await("skein route inspect -f '{{gt .Traffic.Total.Requests 50}}' halfbad.test", "true")
 	// On a slow machine the doubt may outlast the deploy's patience. It must never pass in silence.
-	if out, code := u.try("MONITOR=12s FAILING_SLOT=1 skein deploy halfbad"); code != 2 && !strings.Contains(out, "failed during this change") {
+	out, code := u.try("MONITOR=12s FAILING_SLOT=1 skein deploy halfbad")
+	failsWithoutRollback := code == 1 && strings.Contains(out, "requests keep failing")
+	if code != 2 && !failsWithoutRollback && !strings.Contains(out, "failed during this change") {
 		t.Errorf("a version of which one task in two fails ends with %d:\n%s", code, out)
 	}
 	u.run("skein stack rm halfbad", 0)

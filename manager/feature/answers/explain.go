@@ -97,7 +97,7 @@ func (r *review) faultOfLastingErrors(seen Count) *Fault {
 	suspects := r.suspects()
 	what := fmt.Sprintf("%d of the last %d requests to %s failed%s", seen.Failed, seen.Requests, r.svc.Name, r.failedPaths())
 	what += r.allClients.ExplainShedding()
-	text := fmt.Sprintf(`most requests fail since the change of %s: %s. Nothing was rolled back, since %s. To go back, run "skein rollback %s". %s`,
+	text := fmt.Sprintf(`requests keep failing since the change of %s: %s. Nothing was rolled back, since %s. To go back, run "skein rollback %s". %s`,
 		strings.Join(suspects, ", "), what, excuse, r.change.Stack, seeLogs(suspects))
 	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse, Uncompared: true, Down: r.degraded(what)}
 }

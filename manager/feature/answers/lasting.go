@@ -10,25 +10,42 @@ import (
 	"skein/runtime/instant"
 )
 
-// This file has the rule for a site that is not down, but still fails most requests when all its tasks are replaced. An API behind an
-// nginx that serves the first page itself looks like that. No old task can show whose fault it is, so the change fails without a rollback.
+// This file has the rule for a site that is not down, but keeps failing a quarter of its requests when all its tasks are replaced. An
+// API behind an nginx that serves the first page itself looks like that. No old task can show whose fault it is, so the change fails
+// without a rollback.
 
-// A spell of errors ends at a lower error rate than it begins at, so that chance does not end it.
-const spellBegins, spellEnds = 0.5, 0.25
+const (
+	// A spell of errors ends at a lower newErrorRate than it begins at, so that chance does not end it.
+	spellBegins, spellEnds = 0.25, 0.125
+	// leastLoss is the share by which the successful requests must have fallen. It is below spellBegins, since traffic varies.
+	leastLoss = 0.2
+)
 
 type lastingCheck struct {
-	failingSince time.Time // since when most requests fail; zero: they do not
+	failingSince time.Time // the beginning of the spell; zero: there is none
 	lastChance   time.Time // from when further errors of that spell fail the change
 }
 
-// trackSpell notes since when most requests fail.
+// newErrorRate returns the share of requests that fail, among those that would have succeeded before the change. A site that always
+// fails 20 % and now fails 40 % has a quarter. Its usual errors alone must neither begin a spell nor keep one from ending.
+func (b Before) newErrorRate(seen Count) float64 {
+	usual := b.Clients.rate()
+	if seen.rate() <= usual {
+		return 0
+	}
+	return (seen.rate() - usual) / (1 - usual)
+}
+
+// trackSpell notes since when a quarter of the requests fail.
 func (c *lastingCheck) trackSpell(r *review) {
 	recent := CountOf(r.allClients.Samples.latest(Enough).sum().New)
+	rate := r.before.newErrorRate(recent)
+
 	switch {
-	case recent.rate() < spellEnds:
+	case rate < spellEnds:
 		c.lastChance = time.Time{}
 		c.failingSince = time.Time{}
-	case c.failingSince.IsZero() && recent.rate() > spellBegins && recent.Failed >= Fewest:
+	case c.failingSince.IsZero() && rate > spellBegins && recent.Failed >= Fewest:
 		c.failingSince = r.now
 	}
 }
@@ -59,7 +76,7 @@ func (c *lastingCheck) run(r *review) finding {
 	lostGood := usualGood - float64(Good(seen))
 
 	// A crawler comes on top of the users, who are served as before.
-	if lostGood < usualGood/3 {
+	if lostGood < leastLoss*usualGood {
 		return finding{}
 	}
 
@@ -86,8 +103,9 @@ func (c *lastingCheck) run(r *review) finding {
 	// The number of visitors varies by about its square root.
 	const deviations = 3
 	count := CountOf(seen)
-	mostFail := count.rate() > spellBegins && further.rate() >= spellEnds
-	if mostFail && lostGood >= deviations*math.Sqrt(usualGood) {
+	manyFail := r.before.newErrorRate(count) > spellBegins && r.errorsHaveRisen(count)
+	goesOn := r.before.newErrorRate(further) >= spellEnds
+	if manyFail && goesOn && lostGood >= deviations*math.Sqrt(usualGood) {
 		return faultFound(r.faultOfLastingErrors(count))
 	}
 	return finding{}
@@ -96,7 +114,7 @@ func (c *lastingCheck) run(r *review) finding {
 // spellMayBeBeginning keeps a change from succeeding in the moment in which the first errors of its last task are counted.
 func (r *review) spellMayBeBeginning() bool {
 	recent := CountOf(r.allClients.Samples.latest(Enough).sum().New)
-	return recent.rate() >= spellEnds && r.errorsHaveRisen(recent) && r.now.Sub(r.readySince) < warmUp
+	return r.before.newErrorRate(recent) >= spellEnds && r.errorsHaveRisen(recent) && r.now.Sub(r.readySince) < warmUp
 }
 
 // hasOtherCause reports whether something else than the change explains the errors.

@@ -288,7 +288,9 @@ func wanting(state project.State, releases []release) []release {
 }
 
 func TestReleases(t *testing.T) {
-	releases := slices.Concat(goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases(), callerReleases())
+	releases := slices.Concat(
+		goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases(), callerReleases(), lastingReleases(),
+	)
 
 	for seed := range *releaseSeeds {
 		for _, r := range tier.SampleRows(t, releases) {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// lastingErrors is how long the manual lets most requests fail before a deploy does.
+	// lastingErrors is how long the manual lets a quarter of the requests fail before a deploy does.
 	lastingErrors = 15 * time.Second
 	// baseline is the longest time before a deploy with whose requests the site is compared.
 	baseline = 20 * time.Second
@@ -27,17 +27,26 @@ const (
 	countsLag = 3 * time.Second
 )
 
-// errorSpell is a time in which at least half of all requests failed, and no old task of the changed service did.
+// errorSpell is a time in which at least a quarter of all requests failed, and no old task of the changed service did.
 type errorSpell struct {
 	first, last time.Time // when the judge saw that
 	goesOn      bool
+
+	// A second sick replica makes the site worse again, however old the spell is.
+	reachedHalf time.Time // when the errors last rose to half of all requests
+	halfFail    bool
 }
 
 // makesSiteWorse reports whether the spell is new to a deploy, and has lasted long enough to fail it, and until now.
 func (s errorSpell) makesSiteWorse(deployBegan, now time.Time) bool {
-	isNew := deployBegan.Sub(s.first) < baseline
-	hasLasted := min(s.last.Sub(s.first), s.last.Sub(deployBegan)) >= lastingErrors
-	return isNew && hasLasted && now.Sub(s.last) <= countsLag
+	for _, rose := range []time.Time{s.first, s.reachedHalf} {
+		isNew := deployBegan.Sub(rose) < baseline
+		hasLasted := min(s.last.Sub(rose), s.last.Sub(deployBegan)) >= lastingErrors
+		if isNew && hasLasted && now.Sub(s.last) <= countsLag {
+			return true
+		}
+	}
+	return false
 }
 
 // followErrors notes from the processes how the site fares. The caller has the lock.
@@ -55,8 +64,8 @@ func (r *rollouts) followErrors(tx store.ReadTx) {
 		}
 	}
 
-	halfFail := r.rate > 0 && failing > 0 && 2*failing >= len(targets)
-	if !halfFail || oldTaskFails {
+	quarterFails := r.rate > 0 && failing > 0 && 4*failing >= len(targets)
+	if !quarterFails || oldTaskFails {
 		r.errors.goesOn = false
 		return
 	}
@@ -65,10 +74,19 @@ func (r *rollouts) followErrors(tx store.ReadTx) {
 		r.errors = errorSpell{first: time.Now(), goesOn: true}
 	}
 	r.errors.last = time.Now()
+
+	halfFail := 2*failing >= len(targets)
+	if halfFail && !r.errors.halfFail {
+		r.errors.reachedHalf = time.Now()
+	}
+	r.errors.halfFail = halfFail
 }
 
 // twoReplicas begins a script in which one sick replica fails half of all requests.
 const twoReplicas = "seed 66404000183 nodes 1 replicas 2 order start-first variant plain\n"
+
+// threeReplicas begins one in which it fails a third.
+const threeReplicas = "seed 66404000183 nodes 1 replicas 3 order start-first variant plain\n"
 
 // workerBesideErrors has no old task that could clear the deploy: web is not changed, and the worker gets no requests.
 const workerBesideErrors = twoReplicas + "+40s deploy worker good\n+2.2s failing web 25"
@@ -80,6 +98,7 @@ func TestDeployBesideErrorsOfOthers(t *testing.T) {
 		want   project.State
 	}{
 		{"the site stays worse", workerBesideErrors, project.Failed},
+		{"a third of the requests keep failing", threeReplicas + "+40s deploy worker good\n+2.2s failing web 25", project.Failed},
 		{"the errors end in time", twoReplicas + "+40s deploy worker good\n+2.2s failing web 6", project.Succeeded},
 		{"the site was no better before", twoReplicas + "+0s failing web 999\n+25s deploy worker good", project.Succeeded},
 		{"an old task clears the deploy", twoReplicas + "+40s deploy web good\n+0s failing web 25", project.Succeeded},
@@ -112,6 +131,7 @@ func TestWhenASiteIsWorse(t *testing.T) {
 		{"they began with the deploy", errorSpell{first: ago(28), last: now}, true},
 		{"they began just before it", errorSpell{first: ago(35), last: now}, true},
 		{"they began long before it", errorSpell{first: ago(60), last: now}, false},
+		{"old ones grew with the deploy", errorSpell{first: ago(60), reachedHalf: ago(28), last: now}, true},
 		{"they are too young", errorSpell{first: ago(10), last: now}, false},
 		{"they have ended", errorSpell{first: ago(28), last: ago(8)}, false},
 	} {
