@@ -14,8 +14,13 @@ import (
 // A front server may keep its connections to an old task for as long as that runs, as nginx does with "keepalive". Until then the site's
 // answers say nothing about the new version behind it.
 
-// maxStopping covers the default times for draining and stopping a task.
-const maxStopping = 30 * time.Second
+const (
+	// maxStopping covers the default times for draining and stopping a task.
+	maxStopping = 30 * time.Second
+	// redialTime is for the front server to notice that the task has gone, and to connect to a new one. A test request before that could
+	// pass although the new version crashes at its first request.
+	redialTime = 2 * time.Second
+)
 
 // overlappingBackends returns the changed services behind the routed one whose old tasks outlast their update. Those with routes are
 // judged by their own.
@@ -32,16 +37,29 @@ func (r *review) overlappingBackends() (backends []*store.Service) {
 	return backends
 }
 
-// awaitsOldBackends reports whether the last test request has to wait for such a task to stop.
+// awaitsOldBackends reports whether the last test request has to wait for such a task to stop, or for its callers to redial.
 func (r *review) awaitsOldBackends() bool {
 	if r.change.stage().done == 0 || len(r.routes) == 0 {
 		return false
 	}
-	isStopping := func(t *store.Task) bool {
-		stops := t.State == api.TaskRunning && t.Desired > api.TaskRunning && !isDown(r.tx.Node(t.NodeID))
-		return stops && r.now.Sub(time.Unix(0, t.Updated)) < maxStopping
+
+	for _, svc := range r.overlappingBackends() {
+		if slices.ContainsFunc(r.tx.TasksByService(svc.Id), r.mayStayInPool) {
+			return true
+		}
 	}
-	return slices.ContainsFunc(r.overlappingBackends(), func(svc *store.Service) bool {
-		return slices.ContainsFunc(r.tx.TasksByService(svc.Id), isStopping)
-	})
+	return false
+}
+
+// mayStayInPool reports whether a front server may still count on a task that has been told to stop.
+func (r *review) mayStayInPool(t *store.Task) bool {
+	sinceChange := r.now.Sub(time.Unix(0, t.Updated))
+
+	switch t.State {
+	case api.TaskRunning:
+		return t.Desired > api.TaskRunning && !isDown(r.tx.Node(t.NodeID)) && sinceChange < maxStopping
+	case api.TaskShutdown:
+		return sinceChange < redialTime
+	}
+	return false
 }

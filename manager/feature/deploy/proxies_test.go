@@ -51,6 +51,8 @@ type proxies struct {
 	backendOf func(visit) string
 	// pools has the kept connections of each reverse proxy; nil: each request gets a new one.
 	pools map[poolKey]*pool
+	// redialTime is for how long a reverse proxy responds as before once the task at the other end of a connection has ended.
+	redialTime time.Duration
 	// turns counts the choices of each kind so far; nil: they are random.
 	turns map[string]int
 }
@@ -90,10 +92,18 @@ func (p *proxies) reachable(tx store.ReadTx, caller *store.Task, v visit) []*sto
 	}
 
 	connection := &p.pools[key][p.choose(fmt.Sprint(caller.ID, v.path, v.isTest), len(pool{}))]
-	if peer := tx.Task(*connection); peer == nil || peer.State != api.TaskRunning {
+	if !p.staysConnected(tx.Task(*connection)) {
 		*connection = tasks[p.choose(caller.ID+service, len(tasks))].ID
 	}
 	return []*store.Task{tx.Task(*connection)}
+}
+
+// staysConnected reports whether a reverse proxy has yet to redial. The peer may be nil.
+func (p *proxies) staysConnected(peer *store.Task) bool {
+	if peer == nil {
+		return false
+	}
+	return peer.State == api.TaskRunning || time.Since(time.Unix(0, peer.Updated)) < p.redialTime
 }
 
 // client sends so many requests a second, on average.

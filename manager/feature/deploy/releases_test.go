@@ -27,8 +27,9 @@ type release struct {
 	// nextCaller says which requests the image front-v2 fails without passing them on; nil: none.
 	nextCaller behaviour
 	// joins begins to send requests as the new version starts.
-	joins  []client
-	during func(*proxies)
+	joins []client
+	// before runs just before the deploy, and during soon after it has begun.
+	before, during func(*proxies)
 
 	want project.State
 	says []string
@@ -289,7 +290,7 @@ func wanting(state project.State, releases []release) []release {
 
 func TestReleases(t *testing.T) {
 	releases := slices.Concat(
-		goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases(), callerReleases(), lastingReleases(),
+		goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases(), callerReleases(), lastingReleases(), pooledReleases(),
 	)
 
 	for seed := range *releaseSeeds {
@@ -346,6 +347,9 @@ func (r release) play(p *proxies, seed uint64) {
 		}
 	})
 	time.Sleep(time.Until(begins))
+	if r.before != nil {
+		r.before(p)
+	}
 
 	d := p.applyAllowing(shop(r.layout("v2")...), r.allows...)
 	time.Sleep(600 * time.Millisecond)
