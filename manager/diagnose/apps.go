@@ -1,26 +1,17 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/containerd/errdefs"
 
-	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
-	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
-	"skein/manager/api/placeholder"
-	"skein/manager/api/printable"
-	"skein/manager/api/project"
 	"skein/manager/api/route"
-	"skein/manager/store/revisionnote"
 	"skein/runtime/shellquote"
 )
 
@@ -88,47 +79,6 @@ func (s *service) withSharedCause(found []Finding) []Finding {
 		}
 	}
 	return found
-}
-
-// lastChange tells of an update within the last day, if the caller may see it.
-func (s *service) lastChange() []Finding {
-	var revisions []endpoint.Revision
-	if s.get("/skein/services/"+s.ID+"/revisions?limit=1", &revisions) != nil || len(revisions) == 0 {
-		return nil
-	}
-	r := revisions[0]
-
-	// A rollback has returned to what worked before. Another one would go back to an older version than that.
-	if revisionnote.CauseOf(&api.Revision{Note: r.Note}).Kind == revisionnote.Rollback {
-		return nil
-	}
-
-	changes := suspectChanges(r.Changes)
-	if len(changes) == 0 || s.now.Sub(r.CreatedAt) > 24*time.Hour {
-		return nil
-	}
-	for _, c := range r.Changes {
-		if c.Path == "Labels."+placeholder.Label {
-			return nil // This revision has created the service: a placeholder is no earlier version.
-		}
-	}
-	fix := Fix{}.WithNote("To see the values: skein service history %s. %s", shellquote.Word(s.Spec.Name), s.howToUndo())
-	var deploys []project.Deploy
-	if stack := s.Spec.Labels[stackLabel]; stack != "" && s.get("/skein/deploys?stack="+url.QueryEscape(stack), &deploys) == nil {
-		if change := variableChangeAt(deploys, r.CreatedAt); change != nil {
-			fix = fixVariables(*change)
-		}
-	}
-	return []Finding{advice("last-change", fix, "the last update of this service (%s) changed %s", strings.ToLower(printable.Time(r.CreatedAt)), strings.Join(checkup.Few(changes), ", "))}
-}
-
-// howToUndo says what to do if the last change of the service is at fault.
-func (s *service) howToUndo() string {
-	// A rollback would leave the hook as it is, and downgrade the services that work.
-	if s.Spec.Labels[project.LabelHook] != "" {
-		return "A rollback does not change a hook: correct it, and deploy again."
-	}
-	return "If it worked before: skein rollback " + shellquote.Word(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name))
 }
 
 func (c *cluster) whyStack(name string) (checkup.Answer, error) {

@@ -54,6 +54,7 @@ type Judge struct {
 	ClosedPorts func(ctx context.Context) (map[string]dispatcher.ClosedPorts, error)
 
 	tallies  tallies
+	crashes  crashHistories
 	sites    sites
 	logLines logLines
 	spreads  lostSpreads
@@ -168,6 +169,10 @@ func (j *Judge) ReportWithAdvice(ctx context.Context, now time.Time) (Report, er
 		if v.Running < v.Wanted {
 			j.viewForAdvice(v.stopWait)
 		}
+		if v.Has(health.CrashLoop) {
+			seen := j.crashes.of(v.ID)
+			j.viewForAdvice(func(tx store.ReadTx) { v.blameLastChange(tx, seen, f.latestDeploys[v.stack()]) })
+		}
 		if v.isUpdating() {
 			j.viewForAdvice(func(tx store.ReadTx) { v.update(tx, f.stuckDeploys[v.stack()]) })
 		}
@@ -235,6 +240,8 @@ func (j *Judge) judgeTasks(f *findings) (services []*store.Service) {
 			}, health.NoTask, health.CrashLoop, health.Unhealthy, health.Memory, health.JobFailed)
 		})
 	}
+
+	j.crashes.note(f.services)
 	return services
 }
 

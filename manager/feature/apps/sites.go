@@ -64,6 +64,7 @@ func (j *Judge) watchSites(ctx context.Context) error {
 	j.sites.reset(time.Now())
 	defer j.sites.reset(time.Time{})
 	defer j.tallies.release()
+	defer j.crashes.release()
 	for {
 		select {
 		case <-ctx.Done():
