@@ -41,7 +41,7 @@ func withConditions(found []Finding, conditions []health.Condition) []Finding {
 		if !c.IsAdvice() && !c.Code.IsDeliberate() {
 			found[i].Severity = checkup.Problem
 		}
-		if found[i].Fix.Command == "" && found[i].Fix.Note == "" {
+		if found[i].Fix.Command == "" && found[i].Fix.Note == "" && !repeatsLastChange(found, c) {
 			found[i].Fix.Note = c.Fix
 		}
 		quoted := slices.ContainsFunc(found, func(f Finding) bool { return f.Object == c.Subject() && len(f.Logs) > 0 })
@@ -50,6 +50,12 @@ func withConditions(found []Finding, conditions []health.Condition) []Finding {
 		}
 	}
 	return found
+}
+
+// repeatsLastChange reports whether the fix of a condition is the rollback that a finding already advises.
+func repeatsLastChange(found []Finding, c health.Condition) bool {
+	namesLastChange := func(f Finding) bool { return f.Check == "last-change" && f.Object == c.Subject() }
+	return c.Code == health.CrashLoop && slices.ContainsFunc(found, namesLastChange)
 }
 
 func explains(f Finding, c health.Condition) bool {
