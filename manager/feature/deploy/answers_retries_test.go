@@ -21,7 +21,7 @@ func (p *proxies) serveSinglePageApp() {
 	})
 }
 
-func TestVersionThatFailsMostRequestsNeverBecomesAGoodOne(t *testing.T) {
+func TestVersionThatKeepsFailingRequestsNeverBecomesAGoodOne(t *testing.T) {
 	tests := []struct {
 		name    string
 		retries []string

@@ -35,7 +35,12 @@ func (m matrixCase) isSingleStopFirst() bool { return m.replicas == 1 && m.order
 
 // TestTheManualsTable compares each cell with all its recorded verdicts, and plays one of its releases.
 func TestTheManualsTable(t *testing.T) {
-	verdicts := map[string]project.State{"yes": project.RolledBack, "**no**": project.Succeeded, "it pauses": project.Failed}
+	verdicts := map[string]project.State{
+		"yes":             project.RolledBack,
+		"it exits with 1": project.Failed,
+		"it pauses":       project.Failed,
+		"**no**":          project.Succeeded,
+	}
 	recorded := readMatrix(t)
 
 	rows := readManualsTable(t)
