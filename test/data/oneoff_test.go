@@ -84,7 +84,7 @@ func TestOneOffCommands(t *testing.T) {
 			await grep -q begun out
 			VERSION=2 skein deploy --strict shop 2>&1 | grep 'one-off command keeps running'
 			skein stack rollback shop
-			echo other | skein secret update shop_key -
+			echo other | skein secret update --detach shop_key -
 			skein stack deploy --prune --detach=false -c compose.yaml shop
 			skein restart shop_web
 			skein status shop | exits 1 grep -e -run-

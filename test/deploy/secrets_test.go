@@ -68,11 +68,11 @@ func TestFailedRestartKeepsTheOldSecret(t *testing.T) {
 	u.pids("rolled", 1)
 	const state = "skein service inspect -f {{.UpdateStatus.State}} rolled"
 
-	u.run("printf two | skein secret update rolled -", 0, "service rolled: update started")
-	u.await(state, "completed")
+	u.run("printf two | skein secret update rolled -", 0, "service rolled: update started", "service rolled: update succeeded")
+	u.run(state, 0, "completed")
 	u.awaitFile(u.pids("rolled", 1), "/run/secrets/rolled", "two")
 
-	u.run("printf '{{broken' | skein secret update rolled -", 0, "version 3")
+	u.run("printf '{{broken' | skein secret update rolled -", 2, "version 3", "rolled back")
 	u.await(state, "rollback_completed")
 	u.run("skein service scale -d rolled=2", 0)
 	u.awaitFile(u.pids("rolled -f desired-state=running", 2), "/run/secrets/rolled", "two") // a task that is stopping takes its files along

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
@@ -54,16 +53,19 @@ func (c versionVerbs) path(name, verb string) string {
 func (c versionVerbs) update() *cobra.Command {
 	cmd := c.command("update [OPTIONS] NAME FILE|-", "Make the next version of a "+c.kind+" from a file or STDIN", 2)
 	cmd.Long = cmd.Short + ".\n\nServices that use it restart, unless their label skein." + c.kind + "s.on-change says signal or file."
-	wait := cmd.Flags().Bool("wait", false, "Wait for the services that restart, and fail if they do (default on a terminal)")
+	detach := cmd.Flags().BoolP("detach", "d", false, "Do not wait for the services that restart")
+
+	// Up to 0.16.0, scripts had to ask for the wait.
+	wait := cmd.Flags().Bool("wait", true, "Wait for the services that restart")
+	cmd.Flags().Lookup("wait").Hidden = true
+	cmd.MarkFlagsMutuallyExclusive("detach", "wait")
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if !cmd.Flags().Changed("wait") { // A script may have to go on at once, to give a database the same password.
-			*wait = term.IsTerminal(int(os.Stdout.Fd()))
-		}
 		data, err := readInput(cmd, args[1], maxVersion)
 		if err != nil {
 			return fmt.Errorf("read the content of %s %s: %w", c.kind, args[0], err)
 		}
-		return c.change(cmd, c.path(args[0], "update"), rotation.Update{Data: data}, *wait)
+		return c.change(cmd, c.path(args[0], "update"), rotation.Update{Data: data}, *wait && !*detach)
 	}
 	return cmd
 }

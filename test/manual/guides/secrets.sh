@@ -8,8 +8,7 @@ updated() { await completed skein service inspect -f '{{.UpdateStatus.State}}' s
 @run secret ls
 prints first key
 @run secret update
-await second key
-updated
+prints second key
 await '^1 .* ago *$' skein secret history shop_api_key
 @run secret history
 @run skein deploy

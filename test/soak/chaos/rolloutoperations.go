@@ -185,7 +185,7 @@ func rotateSecret(ctx context.Context, r *rolloutRound) error {
 		return err
 	}
 	r.record(func(seen *rules.Round) { seen.Adjusted[webService] = true })
-	_, err := r.insist(ctx, "secret", "update", secretName, secretName)
+	_, err := r.insist(ctx, "secret", "update", "--detach", secretName, secretName)
 	return err
 }
 

@@ -97,7 +97,7 @@ func rotateTeamSecret(ctx context.Context, r *rolloutRound) error {
 	if err := r.writeFile("team-rotated", r.team.secret); err != nil {
 		return err
 	}
-	_, err := r.insist(ctx, "secret", "update", "team_token", "team-rotated")
+	_, err := r.insist(ctx, "secret", "update", "--detach", "team_token", "team-rotated")
 	return err
 }
 
