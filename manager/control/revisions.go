@@ -205,6 +205,12 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 	}
 	to := request.RollbackTo
 	rec := proto.Clone(old.ServiceRecord).(*api.ServiceRecord)
+	if asksForRestoredSpec(tx, old, to) {
+		put, warning := lineage.ConfirmRollback(tx, old, rec)
+		rec.UpdateStatus = s.requestedRollback(old)
+		return put, []string{warning}, nil
+	}
+
 	which, note := "previous spec", ""
 	switch {
 	case lastGood != nil:
@@ -256,10 +262,29 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 	put, others, warnings := rollback.WriteSpec(tx, old, rec)
 	tx.Add(others...)
 	if !old.Job() {
-		rec.UpdateStatus = &api.UpdateStatus{
-			ServiceId: old.Id, State: string(swarm.UpdateStateRollbackStarted), Started: s.cfg.Now().UnixNano(), Message: "manually requested rollback",
-			Reason: reason.Reason{Code: reason.Requested}.Encode(),
-		}
+		rec.UpdateStatus = s.requestedRollback(old)
 	}
 	return put, warnings, nil
+}
+
+// asksForRestoredSpec reports whether a rollback to a revision asks for what an automatic rollback has done already. 0 is Docker's
+// rollback, which finds no previous spec after an automatic one.
+func asksForRestoredSpec(tx store.ReadTx, svc *store.Service, to uint64) bool {
+	if lineage.UnconfirmedRollback(tx, svc) == nil {
+		return false
+	}
+	if to == 0 {
+		return svc.Previous == nil
+	}
+
+	target := findRevision(tx, svc.Id, to)
+	return target != nil && bytes.Equal(target.SpecJson, svc.SpecJson)
+}
+
+// requestedRollback is the status with which a rollback by hand begins.
+func (s *Server) requestedRollback(svc *store.Service) *api.UpdateStatus {
+	return &api.UpdateStatus{
+		ServiceId: svc.Id, State: string(swarm.UpdateStateRollbackStarted), Started: s.cfg.Now().UnixNano(), Message: "manually requested rollback",
+		Reason: reason.Reason{Code: reason.Requested}.Encode(),
+	}
 }

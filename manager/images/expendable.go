@@ -82,7 +82,7 @@ func serviceVersions(tx store.ReadTx, svc *store.Service) (specs []*swarm.Servic
 		return true
 	})
 
-	if target := lineage.LastGood(tx, svc); target != nil {
+	if target := lineage.EarlierVersion(tx, svc); target != nil {
 		specs = append(specs, target.Spec)
 	}
 	return specs

@@ -26,9 +26,18 @@ type RollbackTarget struct {
 	UndoesVariables bool
 }
 
-// LastGood returns the last version that worked before the current one. A service that has none returns from its last change of
-// variables instead. The result is nil if there is neither.
+// LastGood returns the target of a rollback by hand. After an automatic rollback that is the current revision, once, and otherwise
+// it is EarlierVersion.
 func LastGood(tx store.ReadTx, svc *store.Service) *RollbackTarget {
+	if UnconfirmedRollback(tx, svc) != nil {
+		return &RollbackTarget{Revision: svc.Revision, Spec: svc.Spec, RegistryAuth: svc.RegistryAuth(svc.Revision)}
+	}
+	return EarlierVersion(tx, svc)
+}
+
+// EarlierVersion returns the last version that worked before the current one. A service that has none returns from its last change of
+// variables instead. The result is nil if there is neither.
+func EarlierVersion(tx store.ReadTx, svc *store.Service) *RollbackTarget {
 	if target := lastGood(tx, svc, UpdateFailed(tx, svc)); target != nil {
 		return target
 	}
@@ -69,7 +78,7 @@ func beforeVariablesChanged(tx store.ReadTx, svc *store.Service) *RollbackTarget
 	return nil
 }
 
-// AfterFailure is LastGood for a service whose unfinished update counts as failed.
+// AfterFailure is EarlierVersion for a service whose unfinished update counts as failed.
 func AfterFailure(tx store.ReadTx, svc *store.Service) *RollbackTarget {
 	return lastGood(tx, svc, true)
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"strconv"
@@ -106,10 +107,8 @@ func updateService(q *request) error {
 	}
 	// A rollback ignores the body, so it is the previous spec that must pass.
 	if query.Get("rollback") == "previous" {
-		if svc.PreviousSpec == nil {
-			return errkind.Invalid("service %s does not have a previous spec", o.name)
-		}
-		return q.checkEarlierSpec(o, &svc.Spec, svc.PreviousSpec)
+		// Without one, the leader refuses, or keeps the current spec after an automatic rollback.
+		return q.checkEarlierSpec(o, &svc.Spec, cmp.Or(svc.PreviousSpec, &svc.Spec))
 	}
 	authFrom := &svc.Spec
 	if query.Get("registryAuthFrom") == string(swarm.RegistryAuthFromPreviousSpec) {

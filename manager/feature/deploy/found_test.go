@@ -54,6 +54,8 @@ func TestRollbackChoices(t *testing.T) {
 		{"deploy a; deploy sick", 0, nil},
 		{"deploy a; deploy sick failure=pause", 1, []uint64{1}},
 		{"deploy a; deploy sick; deploy b", 1, []uint64{1}},
+		{"deploy a failure=rollback; update sick", 0, nil},
+		{"deploy a; deploy b failure=rollback; update sick", 2, []uint64{1}},
 		{"deploy a; deploy b; rollback", 0, []uint64{2, 1}},
 		{"deploy a; rm", 1, []uint64{1}},
 	} {

@@ -109,17 +109,26 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 // earlier returns the request that brings a revision back, and its number.
 func earlier(tx store.ReadTx, name string, n uint64) (*plan.Request, uint64, error) {
 	points := ledger.ReturnPoints(tx, name)
+	current := ledger.Capture(tx, name)
+	restoration := ledger.FindRestoration(tx, points, current)
+	if n == 0 && restoration != nil {
+		n = restoration.Revision
+	}
 	if n == 0 {
-		if n = ledger.PreviousGood(points, ledger.Capture(tx, name)); n == 0 {
+		if n = ledger.PreviousGood(points, current); n == 0 {
 			return nil, 0, noEarlierRevision(name, points)
 		}
 	}
+
 	i := slices.IndexFunc(points, func(p ledger.ReturnPoint) bool { return p.Revision == n })
 	if i < 0 || points[i].Content.Services == nil { // docker stack deploy has no content while it is sending
 		return nil, 0, ledger.NoRevision(name, n)
 	}
 	rev := points[i].Content
 	req := &plan.Request{Project: project.Project{Prune: true}, Intent: project.IntentRollback, Stack: name, Earlier: &rev, Settings: points[i].Settings, ReturnsTo: points[i]}
+	if restoration != nil && restoration.Revision == n { // also by number, which is how a deployer's request arrives
+		req.Restoration = restoration
+	}
 	for _, service := range ledger.SortedKeys(rev.Services) {
 		if svc := rev.Services[service]; !ledger.RunsWhenWritten(svc.Spec) {
 			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), ledger.NoAuth)))

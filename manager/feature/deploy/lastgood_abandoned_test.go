@@ -114,7 +114,7 @@ func TestANewAllowlistRevivesNoAbandonedVersion(t *testing.T) {
 	for _, test := range []struct{ name, script, want string }{
 		{"left by the service", "allow 10.0.0.0/8; service-rollback; service-rollback; allow 10.1.0.0/16; rollback; rollback", "a"},
 		{"left by the stack", "allow 10.0.0.0/8; d; rollback; rollback; allow 10.1.0.0/16; rollback; rollback", "a"},
-		{"left after an automatic rollback", "update hang; allow 10.0.0.0/8; update sick; service-rollback; set; rollback", "b"},
+		{"left after an automatic rollback", "update hang; allow 10.0.0.0/8; update sick; service-rollback; service-rollback; set; rollback", "b"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {

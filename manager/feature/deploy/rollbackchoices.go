@@ -9,8 +9,11 @@ import (
 // rollbackChoices tells a client which rollbacks are worth offering.
 func rollbackChoices(tx store.ReadTx, name string) *project.RollbackChoices {
 	choices := &project.RollbackChoices{}
-	if _, n, err := earlier(tx, name, 0); err == nil { // An error means that such a rollback would be refused.
-		choices.Default = n
+	if req, n, err := earlier(tx, name, 0); err == nil { // An error means that such a rollback would be refused.
+		leadsNowhere := req.Restoration != nil && req.Restoration.Further == 0
+		if !leadsNowhere {
+			choices.Default = n
+		}
 	}
 
 	// The newest revision that took effect is in force, unless the stack was removed.

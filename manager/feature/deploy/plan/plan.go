@@ -51,6 +51,9 @@ type Request struct {
 	ClaimedBy string             // see project.ClaimHeader
 	ReturnsTo ledger.ReturnPoint // of a rollback
 	Variables *Variables         // that the deploy rolls out
+
+	// Restoration is set for a rollback to the revision that an automatic rollback has restored already.
+	Restoration *ledger.Restoration
 }
 
 // planner makes one plan, on a copy of the cluster.
