@@ -37,6 +37,7 @@ import (
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
 	"skein/manager/feature/stops"
+	"skein/manager/feature/updates"
 	"skein/manager/feature/usage"
 	"skein/manager/feature/webhook"
 	"skein/manager/headroom"
@@ -93,6 +94,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	volumes.OfOtherStacks = deploy.VolumesOfOtherStacks
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
+	updateJudge := updates.New(m.store, siteAnswers)
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
@@ -118,7 +120,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
 		page.New(env, outbound.ProxyClient(m.store, outbound.Options{ReadInternal: true})),
-		secrets.New(env, siteAnswers, deploy.Idle),
+		updateJudge.Feature(),
+		secrets.New(env, updateJudge),
 		canary.New(env, proxies.Traffic),
 	}
 	m.srv.local[&api.Features_ServiceDesc] = feature.NewServer(env, m.features...)

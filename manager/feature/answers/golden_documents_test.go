@@ -7,5 +7,5 @@ import (
 )
 
 func TestGoldenDocuments(t *testing.T) {
-	storetest.CheckGolden(t, Rotations)
+	storetest.CheckGolden(t, Rollouts)
 }

@@ -83,7 +83,7 @@ func addRoutesThatNeverWorked(tx store.ReadTx, stack string, changes map[string]
 
 func lastVerdict(tx store.ReadTx, stack string) deploy.Ending {
 	// A rotation that is to blame shows in the updates that it has paused or rolled back.
-	rotation := answers.Rotations.Get(tx, stack).Value
+	rotation := answers.Rollouts.Get(tx, stack).Value
 	if fault := rotation.Site.Fault; fault != nil && fault.Excuse != "" {
 		return deploy.Ending{At: rotation.Failed, Down: fault.Down}
 	}

@@ -182,7 +182,7 @@ func begin(tx store.WriteTx, rec *ledger.Record, webhooks []string, confined boo
 		last.End(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + cmp.Or(rec.ClaimedBy, rec.Author)})
 		last.Save(tx)
 	}
-	answers.EndRotation(tx, rec.Stack)
+	answers.EndRollout(tx, rec.Stack)
 	stopstate.Release(tx, rec.Stack) // A start may be waiting for what this deploy repairs.
 	tx.Add(ledger.Stacks.Expect(rec.Stack, doc.Version))
 	tx.Add(ledger.Stacks.Put(rec.Stack, *st))

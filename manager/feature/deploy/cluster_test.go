@@ -31,6 +31,7 @@ import (
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/secrets"
+	"skein/manager/feature/updates"
 	"skein/manager/headroom"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
@@ -104,9 +105,9 @@ func (c *cluster) elect() {
 	ctx, cancel := context.WithCancel(c.Context())
 	var term sync.WaitGroup
 	term.Go(func() { _ = f.Run(ctx) })
-	rotations := secrets.New(feature.Env{Store: c.store}, c.answers, Idle)
-	maps.Copy(f.Routes, rotations.Routes)
-	term.Go(func() { _ = rotations.Run(ctx) })
+	judge := updates.New(c.store, c.answers)
+	maps.Copy(f.Routes, secrets.New(feature.Env{Store: c.store}, judge).Routes)
+	term.Go(func() { _ = judge.Feature().Run(ctx) })
 	var gauge orchestrator.Gauge
 	if c.meter != nil {
 		gauge = c.meter

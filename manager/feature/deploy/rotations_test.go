@@ -94,7 +94,7 @@ func (s keyedSite) wantServed(want string) {
 func (s keyedSite) wantNothingHeld() {
 	s.Helper()
 	s.store.View(func(tx store.ReadTx) {
-		left := slices.Concat(answers.Rotations.Names(tx, ""), updatestate.Services(tx, func(r updatestate.Rules) bool { return r.KeepsFallback }),
+		left := slices.Concat(answers.Rollouts.Names(tx, ""), updatestate.Services(tx, func(r updatestate.Rules) bool { return r.KeepsFallback }),
 			updatestate.Services(tx, updatestate.Rules.IsHeld))
 		if len(left) > 0 {
 			s.Errorf("documents are left for %v", left)

@@ -1,5 +1,5 @@
 // Package secrets answers the routes that list, update and roll back the versions of secrets and configs.
-// It has package answers judge the rollout of an update.
+// Package updates judges their rollout.
 package secrets
 
 import (
@@ -11,21 +11,17 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/rotation"
 	"skein/manager/feature"
-	"skein/manager/feature/answers"
+	"skein/manager/feature/updates"
 	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
 
-// maxTries bounds the tries of a verdict whose write meets others, such as the progress of a service's update.
-const maxTries = 10
-
-// New returns the feature with the routes of versions. Without a source, rotations go by their tasks alone.
-func New(env feature.Env, source answers.Source, idle Idle) feature.Feature {
-	j := &judge{store: env.Store, source: source, idle: idle, handed: map[string]*openSite{}}
+// New returns the feature with the routes of versions.
+func New(env feature.Env, j *updates.Judge) feature.Feature {
 	secret, config := routes{env.Store, store.KindSecret, j}, routes{env.Store, store.KindConfig, j}
-	return feature.Feature{Name: "secrets", Lead: j.lead, Routes: feature.Routes(
+	return feature.Feature{Name: "secrets", Routes: feature.Routes(
 		endpoint.Bind(endpoint.ListSecretVersions, secret.history),
 		endpoint.BindBody(endpoint.UpdateSecret, secret.update),
 		endpoint.BindBody(endpoint.RollBackSecret, secret.rollBack),
@@ -38,7 +34,7 @@ func New(env feature.Env, source answers.Source, idle Idle) feature.Feature {
 type routes struct {
 	store *store.Store
 	kind  string
-	judge *judge
+	judge *updates.Judge
 }
 
 func (s routes) history(_ context.Context, r feature.Request) (list []rotation.Entry, err error) {
@@ -55,9 +51,8 @@ func (s routes) update(ctx context.Context, r feature.Request, body rotation.Upd
 	rotate := func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
 		return versions.Rotate(tx, d.Id, body.Data, r.Author.String(), time.Now())
 	}
-	sites := s.judge.openSites(ctx, s.kind, r.Ref)
-	err = s.judge.handOver(sites, func() error {
-		result, err = s.change(ctx, r, sites, rotate)
+	err = s.judge.Rotate(ctx, s.kind, r.Ref, func(begin updates.BeginRotation) error {
+		result, err = s.change(ctx, r, begin, rotate)
 		return err
 	})
 	return result, err
@@ -77,7 +72,7 @@ func (s routes) rollBack(ctx context.Context, r feature.Request, body rotation.R
 type chooser func(store.WriteTx, *store.Dependency) (uint64, error)
 
 // change has choose make a version current, and updates the services in the same transaction: a leader that dies leaves nothing half done.
-func (s routes) change(ctx context.Context, r feature.Request, sites map[string]*openSite, choose chooser) (result rotation.Result, err error) {
+func (s routes) change(ctx context.Context, r feature.Request, begin updates.BeginRotation, choose chooser) (result rotation.Result, err error) {
 	err = s.store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
 		d, err := tx.FindDependency(s.kind, r.Ref)
 		if err != nil {
@@ -96,8 +91,8 @@ func (s routes) change(ctx context.Context, r feature.Request, sites map[string]
 				result.Restarting = append(result.Restarting, name)
 			}
 		}
-		for stack, site := range sites {
-			s.judge.begin(tx, stack, site, d, result.Restarting)
+		if begin != nil {
+			begin(tx, d, result.Restarting)
 		}
 		return nil
 	})

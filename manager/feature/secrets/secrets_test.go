@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/rotation"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/updates"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
@@ -56,7 +57,7 @@ const rollBack = "POST /skein/secrets/{id}/rollback"
 
 func (c cluster) ask(pattern string, body any) error {
 	text, _ := json.Marshal(body)
-	_, err := New(feature.Env{Store: c.store}, answers.Source{}, nil).Routes[pattern](c.t.Context(), feature.Request{Ref: "pw", Body: text})
+	_, err := New(feature.Env{Store: c.store}, updates.New(c.store, answers.Source{})).Routes[pattern](c.t.Context(), feature.Request{Ref: "pw", Body: text})
 	return err
 }
 

@@ -24,6 +24,7 @@ import (
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy"
 	"skein/manager/feature/secrets"
+	"skein/manager/feature/updates"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -89,7 +90,7 @@ func (c *cluster) elect() {
 	for _, f := range []feature.Feature{
 		New(env, func(string) bool { return c.isRestoring }),
 		deploy.New(env, cfg, answers.Source{}, nil),
-		secrets.New(env, answers.Source{}, deploy.Idle),
+		secrets.New(env, updates.New(env.Store, answers.Source{})),
 	} {
 		maps.Copy(c.routes, f.Routes)
 		term.Go(func() { _ = f.Run(ctx) })

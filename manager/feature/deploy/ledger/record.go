@@ -207,3 +207,14 @@ type Footing struct {
 	// Fitted is set once the new version has had all the room that it needs. What it loses after that is not due to its size.
 	Fitted bool `json:",omitempty"`
 }
+
+// IsIdle reports whether no deploy of a stack runs. If so, the transaction is refused should one begin before it commits.
+func IsIdle(tx store.WriteTx, stack string) bool {
+	for _, id := range Active.Names(tx, "") {
+		if deployed, _ := project.ParseID(id); deployed == stack {
+			return false
+		}
+	}
+	tx.Add(Stacks.Expect(stack, tx.Document(Stacks.ID(stack)).GetMeta().GetVersion()))
+	return true
+}

@@ -177,7 +177,7 @@ func (r *rollouts) judgeHolds(tx store.ReadTx) {
 	}
 	r.counts["held"] = 1
 	const activeDeploys store.Collection[struct{}] = "deploys-active"
-	if len(activeDeploys.Names(tx, ""))+len(answers.Rotations.Names(tx, "")) == 0 {
+	if len(activeDeploys.Names(tx, ""))+len(answers.Rollouts.Names(tx, "")) == 0 {
 		r.violate(holdsEnd, "no change is under way, and the old tasks of %v are held", held)
 	}
 }

@@ -33,6 +33,7 @@ import (
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
 	"skein/manager/feature/stops"
+	"skein/manager/feature/updates"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -212,9 +213,10 @@ func (w *world) elect() {
 	if w.rollouts != nil {
 		source = answers.Source{Traffic: t.proxies.Traffic, Probe: w.rollouts.probe}
 	}
+	judge := updates.New(env.Store, source)
 	features := []feature.Feature{deploy.New(env, cfg, source, nil), canary.New(env, t.proxies.Traffic), stops.New(env, func(string) bool { return false })}
 	if w.rollouts != nil {
-		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env, source, deploy.Idle))
+		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env, judge), judge.Feature())
 		features = append(features, newHealthJudge(t, source).Feature())
 		maps.Copy(t.routes, previews.Previews{Env: env}.Feature().Routes) // Previews neither sleep nor end here.
 	} else {

@@ -1,4 +1,4 @@
-package secrets
+package updates
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/revise"
@@ -27,8 +28,22 @@ type openSite struct {
 	started time.Time       // of the rotation; zero: it is not judged
 }
 
+// BeginRotation adds to the transaction of a rotation what has it judged. restarting names the services that it updates.
+type BeginRotation func(tx store.WriteTx, d *store.Dependency, restarting []string)
+
+// Rotate asks the sites that use a secret or config how they respond, and then runs write.
+func (j *Judge) Rotate(ctx context.Context, kind, ref string, write func(BeginRotation) error) error {
+	sites := j.openSites(ctx, kind, ref)
+	begin := func(tx store.WriteTx, d *store.Dependency, restarting []string) {
+		for stack, site := range sites {
+			j.begin(tx, stack, site, d, restarting)
+		}
+	}
+	return j.handOver(sites, func() error { return write(begin) })
+}
+
 // openSites asks the sites of the stacks that restart for a secret or config how they answer. It returns them by stack.
-func (j *judge) openSites(ctx context.Context, kind, ref string) map[string]*openSite {
+func (j *Judge) openSites(ctx context.Context, kind, ref string) map[string]*openSite {
 	sites := map[string]*openSite{}
 	j.store.View(func(tx store.ReadTx) {
 		d, err := tx.FindDependency(kind, ref)
@@ -55,9 +70,9 @@ func (j *judge) openSites(ctx context.Context, kind, ref string) map[string]*ope
 }
 
 // begin adds to the transaction of a rotation what has it judged in one stack. The transaction does not show its own writes.
-func (j *judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.Dependency, restarting []string) {
+func (j *Judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.Dependency, restarting []string) {
 	site.started = time.Time{}
-	if site.before == nil || !j.idle(tx, stack) {
+	if site.before == nil || !ledger.IsIdle(tx, stack) {
 		return
 	}
 	services := judgedServices(tx, stack, restarting)
@@ -66,7 +81,7 @@ func (j *judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.D
 	}
 	site.started = time.Now().UTC()
 	site.Look(tx, site.before, answers.Change{Stack: stack}, site.started) // for the answers to the test requests
-	next := answers.Rotation{
+	next := answers.Rollout{
 		Started:   site.started,
 		Revisions: map[string]uint64{},
 		Undo:      fmt.Sprintf("skein %s rollback %s", d.Kind, d.Name),
@@ -74,8 +89,8 @@ func (j *judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.D
 	}
 
 	// A rotation that follows an unproven one takes it over. Otherwise a bad content would be its own baseline.
-	earlier := answers.Rotations.Get(tx, stack)
-	tx.Add(answers.Rotations.Expect(stack, earlier.Version))
+	earlier := answers.Rollouts.Get(tx, stack)
+	tx.Add(answers.Rollouts.Expect(stack, earlier.Version))
 	for id, revision := range earlier.Value.Revisions {
 		svc := tx.Service(id)
 		if svc != nil && lineage.UpdateRevision(svc) == revision && !lineage.Proven(tx, svc) {
@@ -94,7 +109,7 @@ func (j *judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.D
 			tx.Add(updatestate.SetKeepsFallback(svc.Id, true))
 		}
 	}
-	tx.Add(answers.Rotations.Put(stack, next))
+	tx.Add(answers.Rollouts.Put(stack, next))
 }
 
 // judgedServices returns the restarting services of a stack that could make its site worse. A canary judges for itself.
@@ -128,7 +143,7 @@ func dependsOnAnswers(tx store.ReadTx, stack string, changed []*store.Service) b
 }
 
 // handOver runs the write of a rotation, and leaves its sites to drive. Slow answers of the old version are still to come in them.
-func (j *judge) handOver(sites map[string]*openSite, write func() error) error {
+func (j *Judge) handOver(sites map[string]*openSite, write func() error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	err := write()
@@ -146,7 +161,7 @@ func (j *judge) handOver(sites map[string]*openSite, write func() error) error {
 }
 
 // takeSite returns the site that the request of a rotation has opened, or a new one if another leader has served that.
-func (j *judge) takeSite(stack string, started time.Time) *answers.Site {
+func (j *Judge) takeSite(stack string, started time.Time) *answers.Site {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if site := j.handed[stack]; site != nil && site.started.Equal(started) {

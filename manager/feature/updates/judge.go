@@ -1,4 +1,4 @@
-package secrets
+package updates
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
@@ -26,28 +27,35 @@ const (
 	faultMemory = time.Minute
 	// failedPoll lies between two looks at a rotation that has failed.
 	failedPoll = time.Second
+	// maxTries bounds the tries of a verdict whose write meets others, such as the progress of a service's update.
+	maxTries = 10
 )
 
-// Idle reports whether no deploy of a stack runs. If so, it makes the transaction depend on that.
-type Idle func(tx store.WriteTx, stack string) bool
-
-type judge struct {
+// Judge has the responses of sites judge the updates of one leader.
+type Judge struct {
 	store  *store.Store
 	source answers.Source
-	idle   Idle
 
 	mu     sync.Mutex
 	handed map[string]*openSite // by stack
 }
 
-func (j *judge) lead(ctx context.Context) error {
-	return feature.Each(ctx, j.store, func(tx store.ReadTx) []string { return answers.Rotations.Names(tx, "") }, j.drive)
+// New returns a Judge. Without a source, updates go by their tasks alone.
+func New(st *store.Store, source answers.Source) *Judge {
+	return &Judge{store: st, source: source, handed: map[string]*openSite{}}
+}
+
+// Feature returns the work of the leader.
+func (j *Judge) Feature() feature.Feature { return feature.Feature{Name: "updates", Lead: j.lead} }
+
+func (j *Judge) lead(ctx context.Context) error {
+	return feature.Each(ctx, j.store, func(tx store.ReadTx) []string { return answers.Rollouts.Names(tx, "") }, j.drive)
 }
 
 // drive returns when the rotation of a stack is over, or the next one has taken its place.
-func (j *judge) drive(ctx context.Context, stack string) error {
+func (j *Judge) drive(ctx context.Context, stack string) error {
 	r := &run{stack: stack}
-	if err := j.store.View(func(tx store.ReadTx) { r.started = answers.Rotations.Get(tx, stack).Value.Started }); err != nil {
+	if err := j.store.View(func(tx store.ReadTx) { r.started = answers.Rollouts.Get(tx, stack).Value.Started }); err != nil {
 		return err
 	}
 	r.site = j.takeSite(stack, r.started)
@@ -93,7 +101,7 @@ type pending struct {
 func (p *pending) Add(changes ...*api.Change) { p.changes = append(p.changes, changes...) }
 
 func (r *run) look(tx store.WriteTx) error {
-	doc := answers.Rotations.Get(tx, r.stack)
+	doc := answers.Rollouts.Get(tx, r.stack)
 	rotation := &doc.Value
 	r.over = doc.Version == 0 || !rotation.Started.Equal(r.started)
 	if r.over {
@@ -106,32 +114,32 @@ func (r *run) look(tx store.WriteTx) error {
 	}
 	writes := &pending{ReadTx: tx}
 	if done := step(writes, rotation, time.Now().UTC()); done {
-		answers.EndRotation(tx, r.stack)
+		answers.EndRollout(tx, r.stack)
 		return nil
 	}
-	put := answers.Rotations.Put(r.stack, *rotation)
-	if len(writes.changes) > 0 || !bytes.Equal(put.GetPutDocument().Json, tx.Document(answers.Rotations.ID(r.stack)).Json) {
-		tx.Add(answers.Rotations.Expect(r.stack, doc.Version), put)
+	put := answers.Rollouts.Put(r.stack, *rotation)
+	if len(writes.changes) > 0 || !bytes.Equal(put.GetPutDocument().Json, tx.Document(answers.Rollouts.ID(r.stack)).Json) {
+		tx.Add(answers.Rollouts.Expect(r.stack, doc.Version), put)
 		tx.Add(writes.changes...)
 	}
 	return nil
 }
 
-func (r *run) judgeAnswers(tx store.WriteTx, rotation *answers.Rotation, now time.Time) (done bool) {
+func (r *run) judgeAnswers(tx store.WriteTx, rotation *answers.Rollout, now time.Time) (done bool) {
 	if changedByOthers(tx, r.stack, rotation) {
 		return true
 	}
 	change := answers.Change{Stack: r.stack, Services: map[string]answers.Phase{}}
-	judged := map[string]progress{} // by service id
+	judged := map[string]answers.Progress{} // by service id
 	allDone, tasksToCome := true, false
 	for id := range rotation.Revisions {
 		svc := tx.Service(id)
-		p := progressOf(tx, svc, rotation.Started, now)
-		change.Services[svc.Name] = p.phase
-		if p.phase != answers.Left {
+		p := answers.ProgressOf(tx, svc, rotation.Started, now)
+		change.Services[svc.Name] = p.Phase
+		if p.Phase != answers.Left {
 			judged[id] = p
-			allDone = allDone && p.phase == answers.Done
-			tasksToCome = tasksToCome || p.moving && p.phase != answers.Ready
+			allDone = allDone && p.Phase == answers.Done
+			tasksToCome = tasksToCome || p.Moving && p.Phase != answers.Ready
 		}
 	}
 	if len(judged) == 0 {
@@ -143,7 +151,7 @@ func (r *run) judgeAnswers(tx store.WriteTx, rotation *answers.Rotation, now tim
 		return false
 	}
 	for id, p := range judged {
-		if p.moving || tasksToCome || len(heard.Waits) > 0 {
+		if p.Moving || tasksToCome || len(heard.Waits) > 0 {
 			heard.KeepUpdating(id)
 		}
 	}
@@ -152,7 +160,7 @@ func (r *run) judgeAnswers(tx store.WriteTx, rotation *answers.Rotation, now tim
 }
 
 // fail stops the updates that are to blame for the rotation's fault, and lets the others go on.
-func (r *run) fail(tx store.WriteTx, rotation *answers.Rotation, now time.Time) {
+func (r *run) fail(tx store.WriteTx, rotation *answers.Rollout, now time.Time) {
 	fault := rotation.Site.Fault
 	fault.Cause.Message += `. To undo the rotation, run "` + rotation.Undo + `"`
 	rotation.Failed = now
@@ -174,11 +182,11 @@ func (r *run) fail(tx store.WriteTx, rotation *answers.Rotation, now time.Time) 
 
 // shieldClients keeps requests from the tasks of a failed rotation while they run beside old ones. Unlike tasks that crash, they would
 // stay in service for as long as the update is paused.
-func shieldClients(tx store.WriteTx, rotation *answers.Rotation, now time.Time) (done bool) {
+func shieldClients(tx store.WriteTx, rotation *answers.Rollout, now time.Time) (done bool) {
 	done = now.Sub(rotation.Failed) > faultMemory
 	for _, id := range rotation.ServiceIDs() {
 		svc := tx.Service(id)
-		stopped := svc != nil && hasFailed(svc) && svc.UpdateStatus.State != string(swarm.UpdateStateRollbackCompleted)
+		stopped := svc != nil && answers.HasFailed(svc) && svc.UpdateStatus.State != string(swarm.UpdateStateRollbackCompleted)
 		bad := updatestate.Read(tx, id).RecalledRevisions()
 		isBad := func(t *store.Task) bool { return slices.Contains(bad, t.Revision) }
 		if stopped && answers.VersionOf(tx, id, isBad).Tasks > 0 {
@@ -188,4 +196,18 @@ func shieldClients(tx store.WriteTx, rotation *answers.Rotation, now time.Time) 
 		}
 	}
 	return done
+}
+
+// changedByOthers reports whether the site's answers may be due to a later change. They must not bring a replaced secret back.
+func changedByOthers(tx store.ReadTx, stack string, rotation *answers.Rollout) bool {
+	for id, revision := range rotation.Revisions {
+		svc := tx.Service(id)
+		if svc == nil || lineage.UpdateRevision(svc) != revision && !answers.HasFailed(svc) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
+		isOther := stackOf(svc) == stack && rotation.Revisions[svc.Id] == 0 && !svc.Job()
+		return isOther && svc.RevisionCreated() > rotation.Started.UnixNano() && hasNewVersion(svc)
+	})
 }
