@@ -29,6 +29,11 @@ func MayStartFirst(view store.ReadTx, svc *store.Service) bool {
 	return newCache().viewOf(view, svc, time.Now()).allowedOrder(swarm.UpdateOrderStartFirst) == swarm.UpdateOrderStartFirst
 }
 
+// RollsBackOnFailure reports whether FailUpdate would roll the update of a service back.
+func RollsBackOnFailure(view store.ReadTx, svc *store.Service) bool {
+	return newCache().viewOf(view, svc, time.Now()).rollsBackOnFailure(new(UpdateConfigOf(svc.Spec)))
+}
+
 // FailUpdate does to an update in progress what its failure_action says, as if its tasks had crashed, and reports whether that stops it.
 // If the store has refused the rollback, pass its error: the update then pauses.
 func FailUpdate(tx store.WriteTx, svc *store.Service, because string, refused error, now time.Time) bool {

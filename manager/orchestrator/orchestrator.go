@@ -156,7 +156,7 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 		for id := range o.services {
 			g.of(id).whole = true
 		}
-		for _, id := range updatestate.Services(view, updatestate.Rules.HasOrder) { // it may have been removed under the last leader
+		for _, id := range updatestate.Services(view, updatestate.Rules.HasNotes) { // it may have been removed under the last leader
 			g.of(id).whole = true
 		}
 		if first {
@@ -269,7 +269,7 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now time.Time) loop
 		for _, s := range w.slots {
 			o.agenda.SetNano(s, 0)
 		}
-		return forgetOrder(view, w.service)
+		return forgetNotes(view, w.service)
 	}
 	sum := o.services[svc.Id]
 	if sum == nil || sum.version != svc.Meta.GetVersion() {
@@ -294,13 +294,15 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now time.Time) loop
 	return p.out.finish()
 }
 
-// forgetOrder deletes the notes on the update order of a service that is gone.
-func forgetOrder(view store.ReadTx, service string) loop.Changes {
-	if !updatestate.Read(view, service).HasOrder() {
+// forgetNotes deletes the notes on the updates of a service that is gone.
+func forgetNotes(view store.ReadTx, service string) loop.Changes {
+	if !updatestate.Read(view, service).HasNotes() {
 		return nil
 	}
 
-	txn := &api.Txn{Changes: []*api.Change{updatestate.SetDefaultOrder(service, false), updatestate.SetNamedStopFirst(service, false)}}
+	txn := &api.Txn{Changes: []*api.Change{
+		updatestate.SetDefaultOrder(service, false), updatestate.SetNamedStopFirst(service, false), updatestate.SetRollsBack(service, 0),
+	}}
 	return loop.Changes{{Txn: txn, Key: store.Key{Kind: store.KindService, ID: service}}}
 }
 

@@ -33,7 +33,7 @@ func (v *serviceView) reactionTo(cfg *swarm.UpdateConfig, st *api.UpdateStatus, 
 	switch {
 	case state == swarm.UpdateStateRollbackStarted:
 		return v.status(st, swarm.UpdateStateRollbackPaused, why, "rollback paused "+because), nil
-	case cfg.FailureAction != swarm.UpdateFailureActionRollback:
+	case !v.rollsBackOnFailure(cfg):
 		return v.status(st, swarm.UpdateStatePaused, why, "update paused "+because), nil
 	case len(v.svc.PreviousSpecJson) == 0:
 		return v.status(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to"), nil
@@ -41,6 +41,12 @@ func (v *serviceView) reactionTo(cfg *swarm.UpdateConfig, st *api.UpdateStatus, 
 
 	target := cmp.Or(lineage.AfterFailure(v.view, v.svc), &lineage.RollbackTarget{Spec: v.svc.Previous})
 	return v.rollbackTo(target, st, why, because)
+}
+
+// rollsBackOnFailure is true if the spec asks for that, or if its file has left the choice to Skein. A freeze stops only the latter.
+func (v *serviceView) rollsBackOnFailure(cfg *swarm.UpdateConfig) bool {
+	isLeftToSkein := v.rules().RollsBack == lineage.UpdateRevision(v.svc)
+	return cfg.FailureAction == swarm.UpdateFailureActionRollback || isLeftToSkein && !decision.Frozen(v.view, v.svc)
 }
 
 func failureOf(view store.ReadTx, task string) string {

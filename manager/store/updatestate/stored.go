@@ -18,6 +18,7 @@ const (
 	holds          store.Collection[bool]        = "update-awaits-answers" // true: HoldCapacity; false: HoldCompletion
 	recalls        store.Collection[route.Split] = "update-recalled"
 	namedStopFirst store.Collection[bool]        = "update-named-stop-first"
+	rollsBack      store.Collection[uint64]      = "update-rolls-back"
 )
 
 // MarshalJSON writes a pace as one number: its largest batch, 1 if batches do not grow, or 0 if it is not left to Skein.
@@ -51,6 +52,7 @@ func Read(tx store.ReadTx, serviceID string) Rules {
 		NamedStopFirst: has(tx, namedStopFirst, serviceID),
 	}
 	r.OptionalOverlap = r.DefaultOrder && !decode(tx, defaultOrder, serviceID, &r.Undecodable)
+	r.RollsBack = decode(tx, rollsBack, serviceID, &r.Undecodable)
 	r.Pace = decode(tx, paces, serviceID, &r.Undecodable)
 
 	switch {
@@ -83,7 +85,7 @@ type collection interface {
 	Names(tx store.ReadTx, prefix string) []string
 }
 
-var collections = []collection{paces, keepsFallback, defaultOrder, forced, holds, recalls, namedStopFirst}
+var collections = []collection{paces, keepsFallback, defaultOrder, forced, holds, recalls, namedStopFirst, rollsBack}
 
 // ServiceOf returns the service whose rules a changed key is part of.
 func ServiceOf(key store.Key) (serviceID string, ok bool) {
@@ -128,6 +130,11 @@ func SetOptionalOverlap(serviceID string) *api.Change {
 // SetNamedStopFirst returns the change that writes Rules.NamedStopFirst.
 func SetNamedStopFirst(serviceID string, on bool) *api.Change {
 	return putOrDelete(namedStopFirst, serviceID, true, on)
+}
+
+// SetRollsBack returns the change that writes Rules.RollsBack.
+func SetRollsBack(serviceID string, revision uint64) *api.Change {
+	return putOrDelete(rollsBack, serviceID, revision, revision != 0)
 }
 
 // SetPace returns the change that writes Rules.Pace.

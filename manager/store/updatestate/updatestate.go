@@ -30,6 +30,10 @@ type Rules struct {
 	// that in as the default. It counts only while the spec is stop-first.
 	NamedStopFirst bool
 
+	// RollsBack is the revision of an update by hand that is rolled back if it fails, although its spec says "pause". Managers fill
+	// that in as the default, also where the service's file has left it open.
+	RollsBack uint64
+
 	// Undecodable is the error of a document that does not decode. Such a document keeps no old capacity, and recalls no revision.
 	Undecodable error
 }
@@ -37,8 +41,8 @@ type Rules struct {
 // IsHeld reports whether the judge of HTTP responses asks anything.
 func (r Rules) IsHeld() bool { return r.Hold != NoHold || r.Recall != nil }
 
-// HasOrder reports whether it is noted who has chosen the order. Such a note lasts as long as its service.
-func (r Rules) HasOrder() bool { return r.DefaultOrder || r.NamedStopFirst }
+// HasNotes reports whether there are rules that last as long as their service.
+func (r Rules) HasNotes() bool { return r.DefaultOrder || r.NamedStopFirst || r.RollsBack != 0 }
 
 // RecalledRevisions returns those of the version that looks worse.
 func (r Rules) RecalledRevisions() []uint64 {
