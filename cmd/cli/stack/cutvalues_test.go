@@ -74,7 +74,7 @@ func TestCutValues(t *testing.T) {
 				t.Fatalf("refused: %v", risks)
 			}
 			if test.refusedIn != "" {
-				contains(t, fmt.Sprint(risks), "[{PW "+test.refusedIn+": the value of PW is cut", "single quotes", "!mQ2v", "!Xk9")
+				contains(t, fmt.Sprint(risks), "[{cut-value PW "+test.refusedIn+": the value of PW is cut", "single quotes", "!mQ2v", "!Xk9")
 			}
 		})
 	}
