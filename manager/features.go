@@ -95,6 +95,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	updateJudge := updates.New(m.store, siteAnswers)
+	m.srv.control.SetJudge(updateJudge)
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),

@@ -89,7 +89,8 @@ type Server struct {
 	api.UnimplementedControlServer
 	cfg   Config
 	log   *slog.Logger
-	roles sync.Mutex // held while a node's record, and with it its role, is changed
+	judge UpdateJudge // may be nil
+	roles sync.Mutex  // held while a node's record, and with it its role, is changed
 }
 
 // New returns the service.

@@ -164,7 +164,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 	ctx, ofMemory := s.weighUpdate(ctx, r.Ref, spec)
 	var name string
 	var warnings, idle, ofRoutes []string
-	err = s.write(ctx, func(tx store.WriteTx) error {
+	err = s.writeJudged(ctx, r, spec, func(tx store.WriteTx, beginJudging BeginJudging) error {
 		old, err := tx.FindService(r.Ref)
 		if err != nil {
 			return err
@@ -231,6 +231,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		tx.Add(api.Expecting("service", old.Id, r.Version))
 		tx.Add(volumes.ForgetReplacedSettings(tx, old.Spec.Labels)...)
 		tx.Add(put)
+		beginJudging(tx, old, rec)
 		return nil
 	})
 	if err != nil {

@@ -44,6 +44,10 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 	if err != nil {
 		return nil, err
 	}
+	awaitsVerdict, err := s.awaitVerdict(ctx, f)
+	if err != nil {
+		return nil, err
+	}
 	o := s.observer()
 	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) (err error) {
 		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}, complete: map[string]bool{}, globalNodes: map[string]servicestatus.GlobalNodes{}}
@@ -60,6 +64,9 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 			}
 			if l.awaitsItsTurn(t) {
 				shown.DesiredState = swarm.TaskStateShutdown
+			}
+			if awaitsVerdict && shown.Status.State == swarm.TaskStateRunning {
+				shown.Status.State = swarm.TaskStateStarting // The display begins to count anew.
 			}
 			err = p.add(placeOf(t).String(), shown)
 			return err == nil

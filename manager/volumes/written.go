@@ -311,3 +311,9 @@ func innermost(areas []area, inContainer string) (found area, ok bool) {
 	}
 	return found, found.target != ""
 }
+
+// IsDatabaseWithData reports whether a spec runs a database server on files that outlast its tasks.
+func (c *Catalog) IsDatabaseWithData(spec *swarm.ServiceSpec) bool {
+	_, isServer := c.serverIn(spec)
+	return c.isDatabase(spec) || isServer && len(c.WrittenBy(spec)) > 0
+}

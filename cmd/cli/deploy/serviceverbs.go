@@ -7,6 +7,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -15,6 +16,7 @@ import (
 	"skein/cmd/cli/stack"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
+	"skein/manager/api/rollout"
 )
 
 // ExtendServiceCreate has Docker's service create end by the managers' verdict.
@@ -38,6 +40,9 @@ func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.
 
 	update := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := labelChosenPause(cmd.Flags()); err != nil {
+			return err
+		}
 		if *planOnly {
 			return r.planUpdate(docker, update, args)
 		}
@@ -54,6 +59,18 @@ func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.
 		write.kind = kindOfUpdate(cmd.Flags(), write.replicas)
 		return r.awaitService(docker, write, args[0])
 	}
+}
+
+// labelChosenPause tells the managers that "--update-failure-action pause" is meant, since it looks like their default.
+func labelChosenPause(flags *pflag.FlagSet) error {
+	const name = "update-failure-action"
+	switch {
+	case !flags.Changed(name):
+		return nil
+	case flags.Lookup(name).Value.String() == string(swarm.UpdateFailureActionPause):
+		return flags.Set("label-add", rollout.LabelPauses+"=true")
+	}
+	return flags.Set("label-rm", rollout.LabelPauses)
 }
 
 // kindOfUpdate recognizes the flags with which service update is another spelling of rollback or scale.

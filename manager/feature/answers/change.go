@@ -12,10 +12,12 @@ import (
 	"skein/manager/store/dependson"
 )
 
-// Change is a deploy or a rotation, as far as it has come.
+// Change is a deploy or a Rollout, as far as it has come.
 type Change struct {
 	Stack    string
 	Services map[string]Phase // those that it changes, by name
+	// ByHand says that it comes from "service update", so advice names flags and no file.
+	ByHand bool
 	// Exempt names the services that it gives compare-answers: "off", whether or not they are written yet.
 	Exempt []string
 	// RollsBackFor reports whether the fault of a changed service would roll it all back. If it is nil, none would.

@@ -19,7 +19,6 @@ import (
 
 const (
 	maxNamedPaths = 3
-	ifIntended    = `If these answers are intended, set x-skein: {compare-answers: "off"} on the service and deploy the file`
 	ifSlowToStart = "If it needs longer to start, give it a health check that passes only once it is ready, or a longer update_config.monitor"
 
 	awaitingRecovery = "requests fail; waiting for the site to recover"
@@ -27,6 +26,15 @@ const (
 	watchingCallers  = "its callers are updated; checking whether the errors have ended"
 	comparingWithOld = "some requests fail; comparing with the old version"
 )
+
+// ifIntended names the way through for a release that is meant to return errors, or is the first half of a breaking change.
+func (r *review) ifIntended() string {
+	if r.change.ByHand {
+		// Without --force, a label would leave a paused update paused.
+		return `If these answers are intended, repeat the update with "--force --label-add skein.compare-answers=off". That label stays until you remove it`
+	}
+	return `If these answers are intended, set x-skein: {compare-answers: "off"} on the service and deploy the file`
+}
 
 func (r *review) faultOfOutage(seen outage) *Fault {
 	what := r.describeOutage()
@@ -45,13 +53,13 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 	}
 	what += r.clients.ExplainShedding()
 
-	advice := ifIntended
+	advice := r.ifIntended()
 	if seen.mayBeStarting {
 		advice = ifSlowToStart
 		if seen.oldServes {
 			advice += ". If it waits for a lock that the old task holds, set update_config to order: stop-first"
 		}
-		advice += ". " + ifIntended
+		advice += ". " + r.ifIntended()
 	}
 	if !seen.oldServes {
 		advice += r.adviseDirectRoute()
@@ -61,7 +69,7 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 
 func (r *review) faultOfRegression(v Verdict) *Fault {
 	what := v.String() + r.failedPaths() + r.clients.ExplainShedding()
-	fault := r.blame([]string{r.svc.Name}, what, ifIntended)
+	fault := r.blame([]string{r.svc.Name}, what, r.ifIntended())
 	fault.Down = r.degraded(what)
 	return fault
 }
@@ -70,9 +78,9 @@ func (r *review) faultOfBackends(backends []string, withoutNew, withNew Count, m
 	what := fmt.Sprintf("%d of %d requests to %s failed with the new tasks in rotation%s, and %d of %d without them",
 		withNew.Failed, withNew.Requests, r.svc.Name, r.failedPaths(), withoutNew.Failed, withoutNew.Requests)
 
-	advice := ifIntended
+	advice := r.ifIntended()
 	if mayBeStarting {
-		advice = ifSlowToStart + ". " + ifIntended
+		advice = ifSlowToStart + ". " + r.ifIntended()
 	}
 	advice += r.adviseDirectRoute()
 
@@ -97,8 +105,13 @@ func (r *review) faultOfLastingErrors(seen Count) *Fault {
 	suspects := r.suspects()
 	what := fmt.Sprintf("%d of the last %d requests to %s failed%s", seen.Failed, seen.Requests, r.svc.Name, r.failedPaths())
 	what += r.allClients.ExplainShedding()
+	toUndo := r.change.Stack
+	if r.change.ByHand {
+		toUndo = suspects[0]
+	}
+
 	text := fmt.Sprintf(`requests keep failing since the change of %s: %s. Nothing was rolled back, since %s. To go back, run "skein rollback %s". %s`,
-		strings.Join(suspects, ", "), what, excuse, r.change.Stack, seeLogs(suspects))
+		strings.Join(suspects, ", "), what, excuse, toUndo, seeLogs(suspects))
 	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse, Uncompared: true, Down: r.degraded(what)}
 }
 

@@ -4,12 +4,14 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 )
 
-// This file reads from services and tasks how far a rotation is.
+// This file reads from services and tasks how far an update is that must not complete before the verdict.
 
 // maxStall is how long an update may bring no task up, beyond its own delays, before the site is judged without it.
 const maxStall = 10 * time.Minute
@@ -19,6 +21,10 @@ type Progress struct {
 	Phase Phase
 	// Moving says that new tasks are starting or being monitored. Otherwise the update may be waiting for the room of the kept task.
 	Moving bool
+	// WaitsForNode says that no new task has found a node, so the update has changed nothing yet.
+	WaitsForNode bool
+	// LastStart is when the newest task of the new version began to run.
+	LastStart time.Time
 }
 
 // ProgressOf reads the progress of an update that has begun at started.
@@ -33,23 +39,32 @@ func ProgressOf(tx store.ReadTx, svc *store.Service, started, now time.Time) Pro
 		number uint64
 		node   string // of a global service
 	}
+
 	config := orchestrator.UpdateConfigOf(svc.Spec)
 	isNew := lineage.UpToDate(tx, svc)
 	slots, ready := map[slot]bool{}, map[slot]bool{}
 	lastStart := started.UnixNano()
-	moving := false
+	var moving, keepsOldTask, lacksNode bool
+
 	for _, t := range tx.TasksByService(svc.Id) {
-		findsNoNode := t.State < api.TaskAssigned && t.Status.GetErr() != ""
-		if t.State.Terminal() || t.Desired >= api.TaskRemove || findsNoNode || orchestrator.OnDownNode(tx, t) {
+		if t.State.Terminal() || t.Desired >= api.TaskRemove || orchestrator.OnDownNode(tx, t) {
 			continue
 		}
+		if findsNoNode := t.State < api.TaskAssigned && t.Status.GetErr() != ""; findsNoNode {
+			lacksNode = true
+			continue
+		}
+
 		at := slot{number: uint64(t.Slot)}
 		if t.Slot == 0 {
 			at.node = t.NodeID
 		}
 		slots[at] = true
+
 		switch {
-		case !isNew(t) || t.Desired > api.TaskRunning:
+		case t.Desired > api.TaskRunning:
+		case !isNew(t):
+			keepsOldTask = true
 		case t.State < api.TaskRunning:
 			moving = true
 		default:
@@ -59,18 +74,40 @@ func ProgressOf(tx store.ReadTx, svc *store.Service, started, now time.Time) Pro
 			moving = moving || !passed
 		}
 	}
+
+	p := Progress{Phase: Rolling, Moving: moving, LastStart: time.Unix(0, lastStart)}
 	allReady := len(ready) > 0 && len(ready) == len(slots)
+
+	// A connection pool stays with an old task for as long as that runs, and so hides the new version of a backend.
+	mayBeHidden := keepsOldTask && !route.IsRouted(svc.Spec)
+
 	switch {
-	case allReady && !moving:
-		return Progress{Phase: Done}
-	case now.Sub(time.Unix(0, lastStart)) > maxStall+config.Delay+config.Monitor:
-		return Progress{Phase: Left}
+	case allReady && !moving && !mayBeHidden:
+		p.Phase = Done
+	case now.Sub(p.LastStart) > maxStall+config.Delay+config.Monitor:
+		p = Progress{Phase: Left}
 	case allReady:
-		return Progress{Phase: Ready, Moving: true}
+		p.Phase = Ready
 	case len(ready) == 0:
-		return Progress{Phase: Starting, Moving: true}
+		p = Progress{Phase: Starting, Moving: true, WaitsForNode: lacksNode && !moving}
 	}
-	return Progress{Phase: Rolling, Moving: moving}
+	return p
+}
+
+// KeepUpdatesOpen makes Hold keep updates from completing until the site has been judged with all of them. A completed update is never
+// undone by itself, and Docker's client takes it for a success. updates is by service id. The outcome must have no fault.
+func (o Outcome) KeepUpdatesOpen(updates map[string]Progress) {
+	isOpen := len(o.Waits) > 0
+	for _, p := range updates {
+		hasTasksToCome := p.Moving && p.Phase != Ready && !p.WaitsForNode
+		isOpen = isOpen || hasTasksToCome
+	}
+
+	for id, p := range updates {
+		if p.Phase != Left && (isOpen || p.Moving || p.Phase == Ready) {
+			o.addHold(id, hold{update: updatestate.HoldCompletion})
+		}
+	}
 }
 
 // HasFailed reports whether the newest update of a service was paused or rolled back for a failure.

@@ -2,6 +2,7 @@
 package answers
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -96,6 +97,11 @@ type Site struct {
 	sending  sync.WaitGroup
 }
 
+// SiteOf returns the stack of a service. A service without one is a site by itself, under a name that no stack can have.
+func SiteOf(svc *store.Service) string {
+	return cmp.Or(svc.Spec.Labels[api.StackLabel], "service:"+svc.Id)
+}
+
 // NewSite returns a site that has seen no answer yet. It must be closed.
 func NewSite(source Source) *Site {
 	s := &Site{source: source, traffic: map[string]route.Traffic{}, watches: map[string]*watch{}, found: map[string]int{}}
@@ -123,7 +129,7 @@ func (s *Site) routedServices(tx store.ReadTx, stack string) (routed []*store.Se
 		return nil
 	}
 	for _, svc := range tx.Services() {
-		if svc.Spec.Labels[api.StackLabel] == stack && route.IsRouted(svc.Spec) {
+		if SiteOf(svc) == stack && route.IsRouted(svc.Spec) {
 			routed = append(routed, svc)
 		}
 	}

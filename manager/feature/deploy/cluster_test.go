@@ -116,6 +116,7 @@ func (c *cluster) elect() {
 		term.Go(func() { _ = loop.Run(ctx, c.store, ctl) })
 	}
 	c.control, c.routes, c.resign = control.New(cfg), f.Routes, func() { cancel(); term.Wait() }
+	c.control.SetJudge(judge)
 }
 
 type softStates struct {

@@ -2,9 +2,11 @@ package deploy
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/drive"
 	"skein/manager/feature/deploy/ledger"
@@ -28,9 +30,47 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 	if err := checkOptions(r.Ref, options); err != nil {
 		return nil, err
 	}
-	return nil, s.update(ctx, func(tx store.WriteTx) error {
+	if n.Service != "" {
+		if err := s.openSite(ctx, r, n, options); err != nil {
+			return nil, err
+		}
+	}
+	return nil, s.storeNotice(ctx, r, n, options)
+}
+
+// openSite asks the stack's site how it responds, if a notice is about the first service that the command writes.
+func (s *server) openSite(ctx context.Context, r feature.Request, n project.Notice, options project.Options) error {
+	var rec *ledger.Record
+	var hasRoutes bool
+	read := func(tx store.ReadTx) {
+		rec = ledger.LoadLatest(tx, r.Ref)
+		isFirst := !isSendingFor(rec, n) || !rec.HasWritten()
+		hasRoutes = isFirst && slices.ContainsFunc(ledger.ServicesOf(tx, r.Ref), func(svc *store.Service) bool { return route.IsRouted(svc.Spec) })
+	}
+	if err := s.Store.View(read); err != nil || !hasRoutes {
+		return err
+	}
+
+	if !isSendingFor(rec, n) {
+		if err := s.storeNotice(ctx, r, project.Notice{Key: n.Key, Pending: n.Pending, Confined: n.Confined}, options); err != nil {
+			return err
+		}
+		if err := s.Store.View(read); err != nil || !isSendingFor(rec, n) {
+			return err
+		}
+	}
+	return s.driver.Begin(ctx, rec.ID)
+}
+
+// isSendingFor reports whether a record, which may be nil, is the running deploy of the command that has sent a notice.
+func isSendingFor(rec *ledger.Record, n project.Notice) bool {
+	return rec != nil && rec.Options.Key == n.Key && rec.State == project.Running
+}
+
+func (s *server) storeNotice(ctx context.Context, r feature.Request, n project.Notice, options project.Options) error {
+	return s.update(ctx, func(tx store.WriteTx) error {
 		rec := ledger.LoadLatest(tx, r.Ref)
-		if rec == nil || rec.Options.Key != n.Key || rec.State != project.Running {
+		if !isSendingFor(rec, n) {
 			if !n.Pending {
 				return nil
 			}

@@ -11,24 +11,23 @@ import (
 	"skein/manager/orchestrator/policy"
 )
 
-// manualRows has, by the first three cells of a row of the manual's table, the releases that it speaks of.
-var manualRows = map[[3]string]func(matrixCase) bool{
-	{"`skein deploy`", "a route", "several, or one that is start-first"}: func(m matrixCase) bool {
-		return m.isDeployed(byRoute, byAllowlist) && !m.isSingleStopFirst()
+// manualRows has, by the first two cells of a row of the manual's table, the releases that it speaks of.
+var manualRows = map[[2]string]func(matrixCase) bool{
+	{"a route", "several, or one that is start-first"}: func(m matrixCase) bool {
+		return m.isReached(byRoute, byAllowlist) && !m.isSingleStopFirst()
 	},
-	{"`skein deploy`", "a route", "one, stop-first"}: func(m matrixCase) bool {
-		return m.isDeployed(byRoute, byAllowlist) && m.isSingleStopFirst()
+	{"a route", "one, stop-first"}: func(m matrixCase) bool {
+		return m.isReached(byRoute, byAllowlist) && m.isSingleStopFirst()
 	},
-	{"`skein deploy`", "a route without visitors", "any"}:              func(m matrixCase) bool { return m.isDeployed(byQuietRoute, byQuietAllowlist) },
-	{"`skein deploy`", "name, from a service with a route", "several"}: func(m matrixCase) bool { return m.isDeployed(byName) && m.replicas > 1 },
-	{"`skein deploy`", "name, from a service with a route", "one"}:     func(m matrixCase) bool { return m.isDeployed(byName) && m.replicas == 1 },
-	{"`skein deploy`", "the same, through a connection pool", "any"}:   func(m matrixCase) bool { return m.isDeployed(byPool) },
-	{"`skein deploy`", "a published port", "any"}:                      func(m matrixCase) bool { return m.isDeployed(byPort) },
-	{"`service update`", "anything", "any"}:                            func(m matrixCase) bool { return m.command == updateCommand },
+	{"a route without visitors", "any"}:              func(m matrixCase) bool { return m.isReached(byQuietRoute, byQuietAllowlist) },
+	{"name, from a service with a route", "several"}: func(m matrixCase) bool { return m.isReached(byName) && m.replicas > 1 },
+	{"name, from a service with a route", "one"}:     func(m matrixCase) bool { return m.isReached(byName) && m.replicas == 1 },
+	{"the same, through a connection pool", "any"}:   func(m matrixCase) bool { return m.isReached(byPool) },
+	{"a published port", "any"}:                      func(m matrixCase) bool { return m.isReached(byPort) },
 }
 
-func (m matrixCase) isDeployed(ways ...access) bool {
-	return m.command == deployCommand && slices.Contains(ways, m.access)
+func (m matrixCase) isReached(ways ...access) bool {
+	return slices.Contains(ways, m.access)
 }
 
 func (m matrixCase) isSingleStopFirst() bool { return m.replicas == 1 && m.order == "stop-first" }
@@ -38,7 +37,6 @@ func TestTheManualsTable(t *testing.T) {
 	verdicts := map[string]project.State{
 		"yes":             project.RolledBack,
 		"it exits with 1": project.Failed,
-		"it pauses":       project.Failed,
 		"**no**":          project.Succeeded,
 	}
 	recorded := readMatrix(t)
@@ -49,19 +47,19 @@ func TestTheManualsTable(t *testing.T) {
 	}
 
 	for _, cells := range rows {
-		covers := manualRows[[3]string(cells)]
+		covers := manualRows[[2]string(cells)]
 		if covers == nil {
 			t.Fatalf("row %q is unknown", cells)
 		}
 
 		for column, n := range []novelty{crashes, failsAll, failsAPI} {
-			want := verdicts[cells[3+column]]
+			want := verdicts[cells[2+column]]
 			cases := slices.DeleteFunc(matrixCases(), func(m matrixCase) bool { return m.novelty != n || !covers(m) })
 
 			recorded[cases[0].String()] = cases[0].play(t)
 			for _, m := range cases {
 				if got := recorded[m.String()].verdict; got != want {
-					t.Errorf("%s is %s, and the manual says %q", m, got, cells[3+column])
+					t.Errorf("%s is %s, and the manual says %q", m, got, cells[2+column])
 				}
 			}
 		}
@@ -77,7 +75,7 @@ func readManualsTable(t *testing.T) (rows [][]string) {
 	_, section, _ := strings.Cut(string(page), "## Will a bad release be rolled back?")
 	section, _, _ = strings.Cut(section, "\n#")
 	for line := range strings.Lines(section) {
-		if strings.HasPrefix(line, "| `") {
+		if strings.HasPrefix(line, "| ") && !strings.HasPrefix(line, "| the service is") {
 			rows = append(rows, strings.Split(strings.Trim(line, "| \n"), " | "))
 		}
 	}

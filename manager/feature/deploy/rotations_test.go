@@ -193,19 +193,23 @@ func TestRotationOfASlowSiteIsJudged(t *testing.T) {
 }
 
 func TestRotationLosesLittleTimeToItsJudge(t *testing.T) {
-	atEachRate(t, "", func(p *proxies) {
-		s := p.establishKeyed(true)
-		timeOf := func(change func()) time.Duration {
-			began := time.Now()
-			change()
-			s.wantVerdict(project.Succeeded)
-			return time.Since(began)
-		}
-		judged := timeOf(func() { s.rotateTo("new") })
-		if unjudged := timeOf(s.undoRotation); judged > unjudged+2*answers.Poll {
-			p.Errorf("took %v of virtual time, against %v", judged, unjudged)
-		}
-	})
+	// Behind a front, the last test request waits until the old task has stopped, and a pool has had 2 s to redial.
+	for front, allowed := range map[bool]time.Duration{false: 2 * answers.Poll, true: 2*time.Second + 4*answers.Poll} {
+		atEachRate(t, fmt.Sprint("front ", front), func(p *proxies) {
+			s := p.establishKeyed(front)
+			timeOf := func(change func()) time.Duration {
+				began := time.Now()
+				change()
+				s.wantVerdict(project.Succeeded)
+				return time.Since(began)
+			}
+
+			judged := timeOf(func() { s.rotateTo("new") })
+			if unjudged := timeOf(s.undoRotation); judged > unjudged+allowed {
+				p.Errorf("took %v of virtual time, against %v", judged, unjudged)
+			}
+		})
+	}
 }
 
 func TestWrongVariableIsRolledBack(t *testing.T) {

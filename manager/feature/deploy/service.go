@@ -36,7 +36,7 @@ func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.
 	})
 }
 
-// serviceVerdict answers how a change of one service stands. It is read from the service, its tasks and a rotation; nothing is stored.
+// serviceVerdict answers how a change of one service stands. It is read from the service, its tasks and its rollout; nothing is stored.
 func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project.ServiceVerdict, error) {
 	change, err := parseServiceChange(r.Query)
 	if err != nil {
@@ -99,7 +99,7 @@ func judgeServiceChange(tx store.ReadTx, svc *store.Service, change servicestatu
 		}
 	}
 	if change.Kind != project.ServiceScale {
-		addRotation(&outcome.Status, tx, svc, change.Since)
+		addRollout(&outcome.Status, tx, svc, change.Since)
 	}
 
 	v := project.ServiceVerdict{

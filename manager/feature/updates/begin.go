@@ -2,178 +2,179 @@ package updates
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"slices"
-	"sync"
 	"time"
 
-	"skein/manager/api"
-	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
-	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
+	"skein/runtime/instant"
 )
 
-// This file has the part of judging that belongs to the request: how the sites answer before a rotation, and the document that says so.
+// This file has the part of judging that belongs to the request: how a site answers before an update, and the document that says so.
 
-// openSite is the site of one stack, as a rotation has found it.
+// openSite is a site as a request has found it.
 type openSite struct {
 	*answers.Site
+	name    string
 	before  *answers.Record // nil: nothing of it serves
-	started time.Time       // of the rotation; zero: it is not judged
+	started time.Time       // of the rollout; zero: the request has begun none
 }
 
-// BeginRotation adds to the transaction of a rotation what has it judged. restarting names the services that it updates.
-type BeginRotation func(tx store.WriteTx, d *store.Dependency, restarting []string)
-
-// Rotate asks the sites that use a secret or config how they respond, and then runs write.
-func (j *Judge) Rotate(ctx context.Context, kind, ref string, write func(BeginRotation) error) error {
-	sites := j.openSites(ctx, kind, ref)
-	begin := func(tx store.WriteTx, d *store.Dependency, restarting []string) {
-		for stack, site := range sites {
-			j.begin(tx, stack, site, d, restarting)
-		}
-	}
-	return j.handOver(sites, func() error { return write(begin) })
-}
-
-// openSites asks the sites of the stacks that restart for a secret or config how they answer. It returns them by stack.
-func (j *Judge) openSites(ctx context.Context, kind, ref string) map[string]*openSite {
-	sites := map[string]*openSite{}
+// open asks a site how it answers. The result must get to handOver.
+func (j *Judge) open(ctx context.Context, name string) *openSite {
+	site := &openSite{Site: answers.NewSite(j.source), name: name}
+	site.Read(j.store, name)
 	j.store.View(func(tx store.ReadTx) {
-		d, err := tx.FindDependency(kind, ref)
-		if err != nil {
-			return // The write reports it.
-		}
-		for _, svc := range tx.Services() {
-			_, restarts := revise.SettingsOf(svc.Spec)[d.Id]
-			if stack := stackOf(svc); restarts && stack != "" && sites[stack] == nil {
-				sites[stack] = &openSite{Site: answers.NewSite(j.source)}
-			}
-		}
+		site.before = site.Open(tx, name, time.Now())
+		site.leaveOutUndoneUpdates(tx)
 	})
-	var asking sync.WaitGroup
-	for stack, site := range sites {
-		asking.Go(func() {
-			site.Read(j.store, stack)
-			j.store.View(func(tx store.ReadTx) { site.before = site.Open(tx, stack, time.Now()) })
-			site.Send(ctx)
-		})
-	}
-	asking.Wait()
-	return sites
+	site.Send(ctx)
+	return site
 }
 
-// begin adds to the transaction of a rotation what has it judged in one stack. The transaction does not show its own writes.
-func (j *Judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.Dependency, restarting []string) {
-	site.started = time.Time{}
-	if site.before == nil || !ledger.IsIdle(tx, stack) {
+// leaveOutUndoneUpdates keeps the errors of updates that were just rolled back out of the site's usual ones.
+func (s *openSite) leaveOutUndoneUpdates(tx store.ReadTx) {
+	earlier := answers.Rollouts.Get(tx, s.name).Value
+	if s.before == nil || earlier.Site.Fault == nil {
 		return
-	}
-	services := judgedServices(tx, stack, restarting)
-	if !dependsOnAnswers(tx, stack, services) {
-		return
-	}
-	site.started = time.Now().UTC()
-	site.Look(tx, site.before, answers.Change{Stack: stack}, site.started) // for the answers to the test requests
-	next := answers.Rollout{
-		Started:   site.started,
-		Revisions: map[string]uint64{},
-		Undo:      fmt.Sprintf("skein %s rollback %s", d.Kind, d.Name),
-		Site:      *site.before,
 	}
 
-	// A rotation that follows an unproven one takes it over. Otherwise a bad content would be its own baseline.
-	earlier := answers.Rollouts.Get(tx, stack)
-	tx.Add(answers.Rollouts.Expect(stack, earlier.Version))
-	for id, revision := range earlier.Value.Revisions {
+	var undone time.Time
+	for _, id := range earlier.ServiceIDs() {
+		if svc := tx.Service(id); svc != nil && answers.HasFailed(svc) && lineage.Proven(tx, svc) {
+			undone = instant.Latest(undone, earlier.Failed, time.Unix(0, svc.UpdateStatus.Completed))
+		}
+	}
+	if !undone.IsZero() {
+		s.LeaveOutFailedChange(tx, s.before, &earlier.Site, undone)
+	}
+}
+
+// newUpdate is one that a request is about to write.
+type newUpdate struct {
+	svc      *store.Service // with its new spec, since a transaction does not show its own writes
+	revision uint64
+	byHand   bool
+}
+
+// begin adds to a transaction what has its updates judged. undo is empty unless they are for a rotation.
+func (s *openSite) begin(tx store.WriteTx, updates []newUpdate, undo string) {
+	if s.before == nil || !dependsOnAnswers(tx, s.name, updates) {
+		return
+	}
+	s.started = time.Now().UTC()
+	s.Look(tx, s.before, answers.Change{Stack: s.name}, s.started) // for the answers to the test requests
+
+	earlier := answers.Rollouts.Get(tx, s.name)
+	next := answers.Rollout{Started: s.started, Revisions: map[string]uint64{}, Undo: undo, Site: *s.before}
+	takeOver(tx, &next, earlier.Value, updates)
+
+	for _, u := range updates {
+		id := u.svc.Id
+		next.Revisions[id] = u.revision
+		if u.byHand && !next.IsByHand(id) {
+			next.ByHand = append(next.ByHand, id)
+		}
+
+		if ledger.IsBeingDeployed(tx, s.name) {
+			continue // That deploy writes the holds until it ends.
+		}
+		tx.Add(updatestate.SetHold(id, updatestate.HoldCapacity))
+
+		// The old task of a backend cannot be compared with the new one, and only delays the verdict. A rotation keeps it against
+		// crashes all the same, because it does not roll back.
+		if orchestrator.StartsFirst(tx, u.svc) && (route.IsRouted(u.svc.Spec) || !u.byHand) {
+			tx.Add(updatestate.SetKeepsFallback(id, true))
+		}
+	}
+
+	tx.Add(ledger.ExpectNoNewDeploy(tx, s.name))
+	tx.Add(answers.Rollouts.Expect(s.name, earlier.Version))
+	tx.Add(answers.Rollouts.Put(s.name, next))
+}
+
+// takeOver gives the next rollout of a site the earlier updates that are unproven or shielded, with their holds. It releases the others.
+func takeOver(tx store.WriteTx, next *answers.Rollout, earlier answers.Rollout, updates []newUpdate) {
+	isRotation := next.Undo != ""
+	keepsBaseline := false
+
+	for _, id := range earlier.ServiceIDs() {
 		svc := tx.Service(id)
-		if svc != nil && lineage.UpdateRevision(svc) == revision && !lineage.Proven(tx, svc) {
-			next.Revisions[id] = revision
-			next.Site = answers.Record{Services: earlier.Value.Site.Services, Routes: earlier.Value.Site.Routes}
-			delete(earlier.Value.Revisions, id)
-		}
-	}
-	earlier.Value.DropFallbacks(tx)
-	answers.Release(tx, earlier.Value.ServiceIDs())
+		isUnproven := svc != nil && lineage.UpdateRevision(svc) == earlier.Revisions[id] && !lineage.Proven(tx, svc)
+		isWrittenAgain := slices.ContainsFunc(updates, func(u newUpdate) bool { return u.svc.Id == id })
 
-	for _, svc := range services {
-		next.Revisions[svc.Id] = svc.Revision + 1
-		tx.Add(updatestate.SetHold(svc.Id, updatestate.HoldCapacity))
-		if orchestrator.StartsFirst(tx, svc) {
-			tx.Add(updatestate.SetKeepsFallback(svc.Id, true))
-		}
-	}
-	tx.Add(answers.Rollouts.Put(stack, next))
-}
-
-// judgedServices returns the restarting services of a stack that could make its site worse. A canary judges for itself.
-func judgedServices(tx store.ReadTx, stack string, restarting []string) (services []*store.Service) {
-	for _, name := range restarting {
-		svc := tx.ServiceByName(name)
-		if stackOf(svc) != stack {
+		// The errors of a new version must not bring a replaced secret back, so a rotation goes on by its tasks alone.
+		goesOn := isUnproven && (earlier.IsByHand(id) || isRotation || answers.HasFailed(svc))
+		if !goesOn && !isShielded(tx, id) {
+			answers.DropFallback(tx, id)
+			answers.Release(tx, []string{id})
 			continue
 		}
-		if hasNewVersion(svc) && !lineage.Proven(tx, svc) {
-			return nil // Its answers would be those of an update by hand.
+
+		next.Revisions[id] = earlier.Revisions[id]
+		if earlier.IsByHand(id) {
+			next.ByHand = append(next.ByHand, id)
 		}
-		canary, _ := rollout.Parse(svc.Spec.Labels) // control has checked them
-		serving := answers.VersionOf(tx, svc.Id, func(*store.Task) bool { return true })
-		if canary == nil && serving.Tasks > 0 {
-			services = append(services, svc)
+
+		// A paused update of another service is a part of the site as it is now.
+		keepsBaseline = keepsBaseline || goesOn && (isWrittenAgain || !answers.HasFailed(svc))
+	}
+
+	// Otherwise a bad version would be its own baseline.
+	if keepsBaseline {
+		maps.Copy(next.Site.Services, earlier.Site.Services)
+		maps.Copy(next.Site.Routes, earlier.Site.Routes)
+		if earlier.Site.Fault == nil {
+			next.Site.Doubted = earlier.Site.Doubted
+			next.Site.Suspicions = earlier.Site.Suspicions
 		}
 	}
-	return services
 }
 
-// dependsOnAnswers reports whether any route of a stack has a say about a change of some services.
-func dependsOnAnswers(tx store.ReadTx, stack string, changed []*store.Service) bool {
-	change := answers.Change{Stack: stack, Services: map[string]answers.Phase{}}
-	for _, svc := range changed {
-		change.Services[svc.Name] = answers.Starting
+// dependsOnAnswers reports whether any route of a site has a say about some updates.
+func dependsOnAnswers(tx store.ReadTx, site string, updates []newUpdate) bool {
+	change := answers.Change{Stack: site, Services: map[string]answers.Phase{}}
+	for _, u := range updates {
+		change.Services[u.svc.Name] = answers.Starting
 	}
 	return slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
-		return stackOf(svc) == stack && route.IsRouted(svc.Spec) && change.Judges(tx, svc)
+		return answers.SiteOf(svc) == site && route.IsRouted(svc.Spec) && change.Judges(tx, svc)
 	})
 }
 
-// handOver runs the write of a rotation, and leaves its sites to drive. Slow answers of the old version are still to come in them.
-func (j *Judge) handOver(sites map[string]*openSite, write func() error) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+// handOver runs the write of a request, and leaves its sites to drive. Slow answers of the old version are still to come in them.
+func (j *Judge) handOver(sites []*openSite, write func() error) error {
+	j.turn <- struct{}{}
+	defer func() { <-j.turn }()
+
 	err := write()
-	for stack, site := range sites {
+	for _, site := range sites {
 		if err != nil || site.started.IsZero() {
 			site.Close()
 			continue
 		}
-		if unused := j.handed[stack]; unused != nil {
+		if unused := j.handed[site.name]; unused != nil {
 			unused.Close()
 		}
-		j.handed[stack] = site
+		j.handed[site.name] = site
 	}
 	return err
 }
 
-// takeSite returns the site that the request of a rotation has opened, or a new one if another leader has served that.
-func (j *Judge) takeSite(stack string, started time.Time) *answers.Site {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if site := j.handed[stack]; site != nil && site.started.Equal(started) {
-		delete(j.handed, stack)
+// takeSite returns the site that the request of a rollout has opened, or a new one if another leader has served that.
+func (j *Judge) takeSite(name string, started time.Time) *answers.Site {
+	j.turn <- struct{}{}
+	defer func() { <-j.turn }()
+
+	if site := j.handed[name]; site != nil && site.started.Equal(started) {
+		delete(j.handed, name)
 		return site.Site
 	}
 	return answers.NewSite(j.source)
-}
-
-func stackOf(svc *store.Service) string { return svc.Spec.Labels[api.StackLabel] }
-
-// hasNewVersion reports whether the last change of a service was more than a rotation, a restart or scaling.
-func hasNewVersion(svc *store.Service) bool {
-	return svc.Previous != nil && !lineage.SameVersion(svc.Previous, svc.Spec)
 }

@@ -1,31 +1,24 @@
+// Package updates takes the updates that no deploy makes to the verdict of package answers: those by hand, and those for a rotation.
+// See DESIGN.md.
 package updates
 
 import (
 	"bytes"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/moby/moby/api/types/swarm"
-
-	"skein/manager/api"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
-	"skein/manager/store/updatestate"
 	"skein/runtime/backoff"
 )
 
-// This file takes a rotation to the verdict of package answers. A rotation whose update has completed is never undone, so updates are
-// held open until then.
-
 const (
-	// faultMemory is for how long a fault is kept for clients that wait. The status of an update has it only if that was stopped.
-	faultMemory = time.Minute
-	// failedPoll lies between two looks at a rotation that has failed.
+	// failedPoll lies between two looks at a rollout that has failed.
 	failedPoll = time.Second
 	// maxTries bounds the tries of a verdict whose write meets others, such as the progress of a service's update.
 	maxTries = 10
@@ -36,13 +29,14 @@ type Judge struct {
 	store  *store.Store
 	source answers.Source
 
-	mu     sync.Mutex
-	handed map[string]*openSite // by stack
+	// turn guards handed. A request has it during its write, so that the driver of its rollout finds the site.
+	turn   chan struct{}
+	handed map[string]*openSite // by site
 }
 
 // New returns a Judge. Without a source, updates go by their tasks alone.
 func New(st *store.Store, source answers.Source) *Judge {
-	return &Judge{store: st, source: source, handed: map[string]*openSite{}}
+	return &Judge{store: st, source: source, turn: make(chan struct{}, 1), handed: map[string]*openSite{}}
 }
 
 // Feature returns the work of the leader.
@@ -52,7 +46,7 @@ func (j *Judge) lead(ctx context.Context) error {
 	return feature.Each(ctx, j.store, func(tx store.ReadTx) []string { return answers.Rollouts.Names(tx, "") }, j.drive)
 }
 
-// drive returns when the rotation of a stack is over, or the next one has taken its place.
+// drive returns when the rollout of a site is over, or the next one has taken its place.
 func (j *Judge) drive(ctx context.Context, stack string) error {
 	r := &run{stack: stack}
 	if err := j.store.View(func(tx store.ReadTx) { r.started = answers.Rollouts.Get(tx, stack).Value.Started }); err != nil {
@@ -83,7 +77,7 @@ func (j *Judge) drive(ctx context.Context, stack string) error {
 	}
 }
 
-// run is the judging of one rotation under one leader.
+// run is the judging of one rollout under one leader.
 type run struct {
 	stack        string
 	started      time.Time
@@ -92,122 +86,148 @@ type run struct {
 	failed, over bool
 }
 
-// pending collects changes, so that a look without any writes nothing.
-type pending struct {
-	store.ReadTx
-	changes []*api.Change
-}
-
-func (p *pending) Add(changes ...*api.Change) { p.changes = append(p.changes, changes...) }
-
 func (r *run) look(tx store.WriteTx) error {
 	doc := answers.Rollouts.Get(tx, r.stack)
-	rotation := &doc.Value
-	r.over = doc.Version == 0 || !rotation.Started.Equal(r.started)
+	rollout := &doc.Value
+	r.over = doc.Version == 0 || !rollout.Started.Equal(r.started)
 	if r.over {
 		return nil
 	}
-	step := r.judgeAnswers
-	r.failed = rotation.Site.Fault != nil
-	if r.failed {
-		step = shieldClients
+
+	if ledger.IsBeingDeployed(tx, r.stack) {
+		r.awaitDeploy(tx, doc)
+		return nil
 	}
-	writes := &pending{ReadTx: tx}
-	if done := step(writes, rotation, time.Now().UTC()); done {
+
+	step := r.judgeAnswers
+	r.failed = rollout.Site.Fault != nil
+	if r.failed {
+		step = rememberFault
+	}
+
+	writes := &ledger.Collector{ReadTx: tx} // so that a look without changes writes nothing
+	if done := step(writes, rollout, time.Now().UTC()); done {
 		answers.EndRollout(tx, r.stack)
 		return nil
 	}
-	put := answers.Rollouts.Put(r.stack, *rotation)
-	if len(writes.changes) > 0 || !bytes.Equal(put.GetPutDocument().Json, tx.Document(answers.Rollouts.ID(r.stack)).Json) {
+
+	put := answers.Rollouts.Put(r.stack, *rollout)
+	if len(writes.Changes) > 0 || !bytes.Equal(put.GetPutDocument().Json, tx.Document(answers.Rollouts.ID(r.stack)).Json) {
 		tx.Add(answers.Rollouts.Expect(r.stack, doc.Version), put)
-		tx.Add(writes.changes...)
+		tx.Add(writes.Changes...)
 	}
 	return nil
 }
 
-func (r *run) judgeAnswers(tx store.WriteTx, rotation *answers.Rollout, now time.Time) (done bool) {
-	if changedByOthers(tx, r.stack, rotation) {
-		return true
+// awaitDeploy is for updates by hand that began during a deploy, since a site has one judge at a time. A deploy that answers for such a
+// service ends at once. Any other may take hours, so updates that are through before it are left to its judge.
+func (r *run) awaitDeploy(tx store.WriteTx, doc store.Document[answers.Rollout]) {
+	for _, id := range doc.Value.ServiceIDs() {
+		if svc := tx.Service(id); svc != nil && !lineage.Proven(tx, svc) && !answers.HasFailed(svc) {
+			return
+		}
 	}
-	change := answers.Change{Stack: r.stack, Services: map[string]answers.Phase{}}
-	judged := map[string]answers.Progress{} // by service id
-	allDone, tasksToCome := true, false
-	for id := range rotation.Revisions {
-		svc := tx.Service(id)
-		p := answers.ProgressOf(tx, svc, rotation.Started, now)
-		change.Services[svc.Name] = p.Phase
-		if p.Phase != answers.Left {
-			judged[id] = p
-			allDone = allDone && p.Phase == answers.Done
-			tasksToCome = tasksToCome || p.Moving && p.Phase != answers.Ready
+	tx.Add(answers.Rollouts.Expect(r.stack, doc.Version), answers.Rollouts.Delete(r.stack))
+}
+
+func (r *run) judgeAnswers(tx store.WriteTx, rollout *answers.Rollout, now time.Time) (done bool) {
+	leaveReplacedUpdates(tx, r.stack, rollout)
+	change, updates := describe(tx, r.stack, rollout, now)
+
+	var judged []string
+	isShielding := false
+	for _, id := range rollout.ServiceIDs() {
+		if _, goesOn := updates[id]; goesOn {
+			judged = append(judged, id)
+		} else if shield(tx, id) {
+			isShielding = true
 		}
 	}
 	if len(judged) == 0 {
-		return true
+		r.failed = true
+		return !isShielding
 	}
-	heard := r.site.Look(tx, &rotation.Site, change, now)
-	if rotation.Site.Fault != nil {
-		r.fail(tx, rotation, now)
+
+	heard := r.site.Look(tx, &rollout.Site, change, now)
+	if rollout.Site.Fault != nil {
+		r.fail(tx, rollout, judged, now)
 		return false
 	}
-	for id, p := range judged {
-		if p.Moving || tasksToCome || len(heard.Waits) > 0 {
-			heard.KeepUpdating(id)
+	heard.KeepUpdatesOpen(updates)
+	heard.Hold(tx, judged)
+	if len(heard.Waits) > 0 {
+		return false
+	}
+
+	allDone := true
+	for id, p := range updates {
+		allDone = allDone && p.Phase == answers.Done
+		if p.Phase == answers.Ready && !p.Moving {
+			answers.DropFallback(tx, id) // Only its end shows whether a pool has hidden the new version.
 		}
 	}
-	heard.Hold(tx, rotation.ServiceIDs())
-	return allDone && len(heard.Waits) == 0
+	if allDone && isShielding {
+		leave(tx, rollout, judged...)
+	}
+	return allDone && !isShielding
 }
 
-// fail stops the updates that are to blame for the rotation's fault, and lets the others go on.
-func (r *run) fail(tx store.WriteTx, rotation *answers.Rollout, now time.Time) {
-	fault := rotation.Site.Fault
-	fault.Cause.Message += `. To undo the rotation, run "` + rotation.Undo + `"`
-	rotation.Failed = now
-	rotation.DropFallbacks(tx)
-	var cannotReturn error
-	if len(r.refusals) > maxTries/2 { // Fewer may have met other writes.
-		cannotReturn = r.refusals[len(r.refusals)-1]
+// describe tells how far a rollout is. updates has those that are still judged, by service id.
+func describe(tx store.ReadTx, site string, rollout *answers.Rollout, now time.Time) (_ answers.Change, updates map[string]answers.Progress) {
+	change := answers.Change{Stack: site, Services: map[string]answers.Phase{}}
+	change.RollsBackFor = func(name string) bool {
+		svc := tx.ServiceByName(name)
+		return svc != nil && rollout.IsByHand(svc.Id) && orchestrator.RollsBackOnFailure(tx, svc)
 	}
-	for _, id := range rotation.ServiceIDs() {
+
+	updates = map[string]answers.Progress{}
+	for _, id := range rollout.ServiceIDs() {
 		svc := tx.Service(id)
-		blamed := fault.Excuse == "" && slices.Contains(fault.Services, svc.Name)
-		if blamed && orchestrator.FailUpdate(tx, svc, "after a rotation: "+fault.Cause.Message, cannotReturn, now) {
-			answers.HoldForRollback(tx, []string{id})
-		} else {
-			answers.Release(tx, []string{id})
+		p := answers.ProgressOf(tx, svc, rollout.Started, now)
+		if p.Phase != answers.Left {
+			updates[id] = p
+			change.ByHand = change.ByHand || rollout.IsByHand(id)
+		}
+
+		// These give the site no other answers than before, and must not hold up the verdict on the others.
+		hasNoEffect := p.WaitsForNode || p.Phase == answers.Left && (isShielded(tx, id) || lineage.Proven(tx, svc))
+		if !hasNoEffect {
+			change.Services[svc.Name] = p.Phase
+		}
+	}
+	return change, updates
+}
+
+// leaveReplacedUpdates ends the judging of updates whose service was removed, rolled back by hand, or written again unjudged. A rotation
+// is also left once another service gets a new version, whose errors must not bring a replaced secret back.
+func leaveReplacedUpdates(tx store.WriteTx, site string, rollout *answers.Rollout) {
+	othersHaveChanged := false
+	for _, svc := range tx.Services() {
+		isOther := answers.SiteOf(svc) == site && rollout.Revisions[svc.Id] == 0 && !svc.Job()
+		if isOther && svc.RevisionCreated() > rollout.Started.UnixNano() && hasNewVersion(svc) {
+			othersHaveChanged = true
+		}
+	}
+
+	for _, id := range rollout.ServiceIDs() {
+		svc := tx.Service(id)
+		if svc != nil && answers.HasFailed(svc) {
+			continue
+		}
+
+		isReplaced := svc == nil || lineage.UpdateRevision(svc) != rollout.Revisions[id]
+		if isReplaced || othersHaveChanged && !rollout.IsByHand(id) {
+			leave(tx, rollout, id)
 		}
 	}
 }
 
-// shieldClients keeps requests from the tasks of a failed rotation while they run beside old ones. Unlike tasks that crash, they would
-// stay in service for as long as the update is paused.
-func shieldClients(tx store.WriteTx, rotation *answers.Rollout, now time.Time) (done bool) {
-	done = now.Sub(rotation.Failed) > faultMemory
-	for _, id := range rotation.ServiceIDs() {
-		svc := tx.Service(id)
-		stopped := svc != nil && answers.HasFailed(svc) && svc.UpdateStatus.State != string(swarm.UpdateStateRollbackCompleted)
-		bad := updatestate.Read(tx, id).RecalledRevisions()
-		isBad := func(t *store.Task) bool { return slices.Contains(bad, t.Revision) }
-		if stopped && answers.VersionOf(tx, id, isBad).Tasks > 0 {
-			done = false
-		} else {
-			answers.Release(tx, []string{id})
-		}
+// leave lets updates go on by their tasks alone.
+func leave(tx store.WriteTx, rollout *answers.Rollout, serviceIDs ...string) {
+	answers.Release(tx, serviceIDs)
+	for _, id := range serviceIDs {
+		answers.DropFallback(tx, id)
+		delete(rollout.Revisions, id)
 	}
-	return done
-}
-
-// changedByOthers reports whether the site's answers may be due to a later change. They must not bring a replaced secret back.
-func changedByOthers(tx store.ReadTx, stack string, rotation *answers.Rollout) bool {
-	for id, revision := range rotation.Revisions {
-		svc := tx.Service(id)
-		if svc == nil || lineage.UpdateRevision(svc) != revision && !answers.HasFailed(svc) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
-		isOther := stackOf(svc) == stack && rotation.Revisions[svc.Id] == 0 && !svc.Job()
-		return isOther && svc.RevisionCreated() > rotation.Started.UnixNano() && hasNewVersion(svc)
-	})
+	rollout.ByHand = slices.DeleteFunc(rollout.ByHand, func(id string) bool { return rollout.Revisions[id] == 0 })
 }

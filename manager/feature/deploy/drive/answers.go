@@ -18,8 +18,8 @@ import (
 
 // openSite records how the site answers before the first write.
 func (p *pass) openSite() {
-	hasBegun := slices.ContainsFunc(p.Steps, func(st *ledger.Step) bool { return !st.Written.IsZero() })
-	if p.Site != nil || hasBegun || !p.JudgesSite() {
+	isSending := !p.Sending.IsZero()
+	if p.Site != nil || p.HasWritten() || !p.JudgesSite() && !isSending {
 		return
 	}
 	p.Site = p.inheritedSite()
@@ -97,6 +97,8 @@ func (p *pass) phaseOf(st *ledger.Step) answers.Phase {
 		return answers.Done
 	case st.WasFailing(): // The site does not wait for it.
 		return answers.Ready
+	case p.progressOfSent(st).Phase == answers.Done:
+		return answers.Done
 	case status.Patient, status.Ready == 0:
 		return answers.Starting
 	case status.Ready < status.Wanted-status.Excused:
@@ -145,6 +147,7 @@ func (p *pass) awaitsAnswers() bool { return len(p.heard.Waits) > 0 }
 func (p *pass) holdOldTasks() {
 	switch p.State {
 	case project.Running:
+		p.keepSentUpdatesOpen()
 		p.heard.Hold(p.tx, p.target.ServiceIDs())
 	case project.RollingBack:
 		answers.HoldForRollback(p.tx, p.target.ServiceIDs())
@@ -158,9 +161,16 @@ func (p *pass) pauseRegressed() {
 		return
 	}
 	fault := p.Site.Fault
-	if fault == nil || fault.Excuse != "" {
+	if fault == nil {
 		return
 	}
+
+	// Docker's client sees only the services, so for it a version that is neither convicted nor cleared must not complete.
+	mustShowInStatus := fault.Uncompared && p.Source == project.FromDocker
+	if fault.Excuse != "" && !mustShowInStatus {
+		return
+	}
+
 	for _, st := range p.Steps {
 		if !slices.Contains(fault.Services, st.Name) || st.FailureAction == string(swarm.UpdateFailureActionContinue) {
 			continue

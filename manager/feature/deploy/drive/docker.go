@@ -19,6 +19,7 @@ import (
 func (p *pass) closeSending() {
 	// The command changes no content. A version that is new since it began is somebody's rotation, and not its to take back.
 	target := ledger.Capture(p.tx, p.Stack).With(ledger.StackSettings{Data: p.Before.Data})
+	changesTasks := false
 	for _, st := range p.Steps {
 		logged := st.Action != ""
 		switch svc := p.service(st.Name); {
@@ -32,6 +33,10 @@ func (p *pass) closeSending() {
 		if st.Action != "" && !logged {
 			p.LogStep(st, target.Services[st.Name].ID)
 		}
+		changesTasks = changesTasks || p.hasChangedTasks(st, target)
+	}
+	if !changesTasks {
+		p.Site = nil
 	}
 	p.reviseAllSent(target)
 	p.Policies = nil

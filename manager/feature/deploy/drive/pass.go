@@ -68,6 +68,7 @@ func decide(tx store.ReadTx, id string, target *store.Document[ledger.Revision],
 		p.watchRollback()
 	case p.Sending.After(p.now) && p.Cancelled == "":
 		// "docker stack deploy" may send more requests, and half a stack must not be judged.
+		p.watchSending()
 		p.wakeAt(p.Sending)
 	case !p.Sending.IsZero() && refusals == nil:
 		p.closeSending()

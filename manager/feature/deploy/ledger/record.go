@@ -115,6 +115,11 @@ func (r *Record) Step(name string) *Step {
 	return nil
 }
 
+// HasWritten reports whether the deploy has begun to change services.
+func (r *Record) HasWritten() bool {
+	return slices.ContainsFunc(r.Steps, func(st *Step) bool { return !st.Written.IsZero() })
+}
+
 // Include returns the step of a service, a new one if there is none.
 func (r *Record) Include(name string) *Step {
 	if r.Step(name) == nil {
@@ -163,7 +168,7 @@ func ExpectService(svc *store.Service) *api.Change {
 	return api.Expecting("service", svc.Id, svc.Meta.GetVersion())
 }
 
-// JudgesSite reports whether the verdict depends on answers. A rollback's does not, nor that of Docker's own command.
+// JudgesSite reports whether the verdict on planned steps depends on answers. A rollback's does not. Docker's own command has no plan.
 func (r *Record) JudgesSite() bool {
 	judged := r.Source == project.FromProject || r.Source == project.FromEnv
 	return judged && IsResponsibleForAny(r.Steps)
@@ -208,13 +213,17 @@ type Footing struct {
 	Fitted bool `json:",omitempty"`
 }
 
-// IsIdle reports whether no deploy of a stack runs. If so, the transaction is refused should one begin before it commits.
-func IsIdle(tx store.WriteTx, stack string) bool {
+// IsBeingDeployed reports whether a deploy of a stack runs.
+func IsBeingDeployed(tx store.ReadTx, stack string) bool {
 	for _, id := range Active.Names(tx, "") {
 		if deployed, _ := project.ParseID(id); deployed == stack {
-			return false
+			return true
 		}
 	}
-	tx.Add(Stacks.Expect(stack, tx.Document(Stacks.ID(stack)).GetMeta().GetVersion()))
-	return true
+	return false
+}
+
+// ExpectNoNewDeploy returns the change that refuses its transaction if a deploy of a stack begins before it commits.
+func ExpectNoNewDeploy(tx store.ReadTx, stack string) *api.Change {
+	return Stacks.Expect(stack, tx.Document(Stacks.ID(stack)).GetMeta().GetVersion())
 }

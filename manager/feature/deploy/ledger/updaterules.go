@@ -41,3 +41,15 @@ func (r *Record) writeUpdateRules(tx store.WriteTx, want Service) {
 		tx.Add(updatestate.SetDefaultOrder(want.ID, want.Rules.DefaultOrder))
 	}
 }
+
+// FailureActionInFile returns what the deployed file of a service says, which is empty if it leaves that open. history is the stack's.
+func FailureActionInFile(history []*Record, service string) (action string, hasFile bool) {
+	for _, rec := range history {
+		// A change of variables copies the value, so that it outlasts the deploy in the history.
+		tellsOfFile := rec.Source == project.FromProject || rec.Source == project.FromDocker || rec.Source == project.FromEnv
+		if st := rec.Step(service); st != nil && tellsOfFile && rec.State != project.RolledBack {
+			return st.FailureAction, true
+		}
+	}
+	return "", false
+}

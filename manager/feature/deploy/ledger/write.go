@@ -118,6 +118,14 @@ func (r *Record) DropPlan(tx store.WriteTx) {
 	}
 }
 
+// HeldServices returns the ids of the services whose updates the deploy may hold. While docker stack deploy is sending, it has no target.
+func (r *Record) HeldServices(tx store.ReadTx) []string {
+	if r.Sending.IsZero() {
+		return Revisions.Get(tx, r.ID).Value.ServiceIDs()
+	}
+	return Capture(tx, r.Stack).ServiceIDs()
+}
+
 // End gives the verdict. The first cause stays. The caller saves the record.
 func (r *Record) End(tx store.WriteTx, state project.State, cause *project.Cause) {
 	if r.Cause != nil && cause != nil {
@@ -136,7 +144,7 @@ func (r *Record) End(tx store.WriteTx, state project.State, cause *project.Cause
 	}
 	r.DependedOn = nil
 	r.DropPlan(tx)
-	answers.Release(tx, Revisions.Get(tx, r.ID).Value.ServiceIDs())
+	answers.Release(tx, r.HeldServices(tx))
 	r.EndForce(tx)
 	r.SettleTransit(tx)
 	tx.Add(Active.Delete(r.ID))

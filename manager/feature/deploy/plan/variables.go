@@ -190,19 +190,10 @@ func (p *planner) keepWhatFilesSaid(context.Context) error {
 		p.target.CompleteFrom(ledger.LastDeployed(tx, p.Stack))
 		past := ledger.History(tx, p.Stack)
 		for _, st := range p.rec.Steps {
-			st.FailureAction = sentFailureAction(past, st.Name)
+			st.FailureAction, _ = ledger.FailureActionInFile(past, st.Name)
 		}
 	})
 	return nil
-}
-
-func sentFailureAction(history []*ledger.Record, service string) string {
-	for _, rec := range history {
-		if st := rec.Step(service); st != nil && rec.State != project.RolledBack && rec.Source != project.FromRollback {
-			return st.FailureAction
-		}
-	}
-	return ""
 }
 
 // withoutRetired leaves a secret as it is if the project has a content that was rotated away, unless the user has asked for that one.

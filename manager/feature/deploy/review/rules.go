@@ -249,7 +249,7 @@ var Rules = []Rule{
 	},
 	{
 		Code: project.RiskWaitForNoJob, For: withFiles, Check: ofClient(project.RiskWaitForNoJob),
-		Refuses: "first waits with `service_completed_successfully` for a service that is global, or is deployed already and is no job",
+		Refuses: "first waits with `service_completed_successfully` for a service that is global, or is deployed already and is always restarted",
 		Name:    "`SERVICE.depends_on`",
 	},
 	{

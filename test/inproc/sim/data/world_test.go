@@ -231,6 +231,9 @@ func (w *world) elect() {
 	}
 	cfg.Store = w.defect.store(t.store)
 	t.control = control.New(cfg)
+	if w.rollouts != nil {
+		t.control.SetJudge(judge)
+	}
 	w.locked(func() {
 		w.term = t
 		w.electedAt = time.Now()
