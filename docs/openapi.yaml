@@ -2513,6 +2513,13 @@ components:
           description: ClosedPorts is set if none of its published TCP ports leads to a listener.
         ID:
           type: string
+        InheritedMaintenance:
+          additionalProperties:
+            type: string
+          description: InheritedMaintenance has, by host and path, the route whose maintenance covers a route of the service from above.
+          type:
+            - object
+            - "null"
         LastBackup:
           description: LastBackup is the oldest among the last good backups of its volumes; zero if one has none.
           format: date-time
@@ -3971,6 +3978,17 @@ components:
         OthersImages:
           $ref: '#/components/schemas/project.OthersImages'
           description: OthersImages has the names that a build for this stack must not move.
+        PastBuilds:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: PastBuilds has, by the key of a service, the repositories in which the revisions of the stack's history have built or promoted it.
+          type:
+            - object
+            - "null"
         Previews:
           description: Previews are the variables that were set for the stack's previews.
           items:
@@ -4143,6 +4161,9 @@ components:
           type:
             - array
             - "null"
+        WritesRestartAlways:
+          description: 'WritesRestartAlways says that some service has "restart: always" or "unless-stopped". New services without that key may then end.'
+          type: boolean
       type: object
     project.Risk:
       description: Risk is a change by which a plan abandons or endangers something. The managers refuse the plan unless its Name is allowed.
@@ -5175,6 +5196,12 @@ components:
         Log:
           type: boolean
         Maintenance:
+          type: boolean
+        MaintenanceOf:
+          description: MaintenanceOf names the route above this one whose maintenance covers it. Maintenance is set then too.
+          type: string
+        MaintenanceOff:
+          description: MaintenanceOff says that the maintenance of a route above does not apply. Only ForProxies and ForStatus set it.
           type: boolean
         MaintenancePage:
           description: HTML
