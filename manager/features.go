@@ -82,7 +82,10 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	m.collectNodes = history.CollectNodes
 	m.recall = recall.New(recall.Config{Env: env, RPCAddr: m.cfg.RPCAddr, DialManager: m.cfg.DialManager, Prove: m.prover.prove, Later: m.later})
 	volumes := volumeserver.New(env)
-	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, ResticDir: m.cfg.ResticDir, Adopt: volumes.Adopt, HooksRunSince: deploy.HooksRunSince})
+	saved := backups.New(backups.Config{
+		Env: env, NodeID: m.cfg.NodeID, ResticDir: m.cfg.ResticDir, Adopt: volumes.Adopt,
+		HooksRunSince: deploy.HooksRunSince, StackVersions: stackVersions,
+	})
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
 	writers.NodeID = m.cfg.NodeID

@@ -2,6 +2,7 @@ package images
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -178,21 +179,38 @@ type Own struct {
 }
 
 // OwnInUse lists those that tasks may be started from at any time, or after a rollback.
-func OwnInUse(tx store.ReadTx) (list []Own) {
+func OwnInUse(tx store.ReadTx, stackVersions StackVersions) (list []Own) {
 	c := readCatalog(tx, &memo[[]need]{}, &memo[record]{})
-	previous := map[string]bool{} // digests
-	for _, svc := range tx.Services() {
-		if svc.Previous != nil {
-			for _, n := range needsOf(svc.Previous, "", false) {
-				previous[n.digest] = true
-			}
-		}
-	}
+	forRollbacks := neededByRollbacks(tx, stackVersions)
+
 	for _, n := range c.toCopy {
 		d := digest.Digest(n.digest)
-		if (n.current || previous[n.digest]) && d.Validate() == nil && d.Algorithm() == digest.SHA256 {
+		if (n.current || forRollbacks[n.digest]) && d.Validate() == nil && d.Algorithm() == digest.SHA256 {
 			list = append(list, Own{Name: n.repository + "@" + n.digest, Digest: d, Node: c.own[n.digest].Node, ForRollback: !n.current})
 		}
 	}
 	return list
+}
+
+// neededByRollbacks returns the digests that the services which exist would roll back to, alone or with their stacks.
+// It leaves out removed stacks, or a backup target would keep their images for ever.
+func neededByRollbacks(tx store.ReadTx, stackVersions StackVersions) map[string]bool {
+	digests := map[string]bool{}
+	owners := map[versioned]bool{}
+	for _, svc := range tx.Services() {
+		owners[versioned{serviceID: svc.Id}] = true
+		if stack := svc.Spec.Labels[api.StackLabel]; stack != "" {
+			owners[versioned{stack: stack}] = true
+		}
+
+		// Docker's rollback returns to the previous spec, also if that has failed.
+		for _, n := range needsOf(svc.Previous, "", false) {
+			digests[n.digest] = true
+		}
+	}
+
+	for owner := range owners {
+		maps.Copy(digests, versionsInUse(tx, owner, stackVersions))
+	}
+	return digests
 }

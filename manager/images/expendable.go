@@ -43,17 +43,28 @@ func (e *expendables) has(node string, h *api.HeldImage) bool {
 	return true
 }
 
-// sparedFor returns the digests of what a stack or a service runs, and of what its plain rollback returns to.
+// sparedFor is versionsInUse, worked out once for each owner.
 func (e *expendables) sparedFor(owner versioned) map[string]bool {
 	if digests, isKnown := e.spared[owner]; isKnown {
 		return digests
 	}
 
+	digests := versionsInUse(e.tx, owner, e.stackVersions)
+	if e.spared == nil {
+		e.spared = map[versioned]map[string]bool{}
+	}
+	e.spared[owner] = digests
+	return digests
+}
+
+// versionsInUse returns the digests of what a stack or a service may run beside its current specs, and of what its plain rollback
+// returns to. A full disk spares them, and a backup has them.
+func versionsInUse(tx store.ReadTx, owner versioned, stackVersions StackVersions) map[string]bool {
 	var specs []*swarm.ServiceSpec
 	if owner.serviceID != "" {
-		specs = serviceVersions(e.tx, e.tx.Service(owner.serviceID))
+		specs = serviceVersions(tx, tx.Service(owner.serviceID))
 	} else {
-		specs = e.stackVersions(e.tx, owner.stack)
+		specs = stackVersions(tx, owner.stack)
 	}
 
 	digests := map[string]bool{}
@@ -62,11 +73,6 @@ func (e *expendables) sparedFor(owner versioned) map[string]bool {
 			digests[parseName(image).digest] = true
 		}
 	}
-
-	if e.spared == nil {
-		e.spared = map[versioned]map[string]bool{}
-	}
-	e.spared[owner] = digests
 	return digests
 }
 

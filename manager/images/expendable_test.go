@@ -2,6 +2,7 @@ package images
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -138,6 +139,51 @@ func TestOldVersionsAreCopiedOnlyToNodesWithRoom(t *testing.T) {
 
 			f.settle("v3", "m1 m2")
 			f.settle("v1", test.wantOldOn)
+		})
+	}
+}
+
+func TestWhichVersionsABackupHas(t *testing.T) {
+	for _, test := range []struct {
+		name, stackReturnsTo string
+		isRemoved            bool
+		want                 string
+	}{
+		{name: "the current and the previous one", stackReturnsTo: "v3", want: "v3 v4"},
+		{name: "the stack's plain rollback skips a bad version", stackReturnsTo: "v2", want: "v2 v3 v4"},
+		{name: "a removed stack", stackReturnsTo: "v4", isRemoved: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			f := newFleet(t, "m1")
+			f.deployFour("build")
+			f.stackVersions = []*swarm.ServiceSpec{specOf(f.pinned(test.stackReturnsTo))}
+
+			for _, word := range []string{"v3", "v4"} {
+				spec := specOf(f.pinned(word))
+				spec.Labels = map[string]string{api.StackLabel: "shop"}
+				encoded, _ := json.Marshal(spec)
+				record := &api.ServiceRecord{Id: "web", Name: "web", SpecJson: encoded}
+				storetest.Commit(t, f.store, &api.Change{Kind: &api.Change_PutService{PutService: record}})
+			}
+			if test.isRemoved {
+				storetest.Commit(t, f.store, &api.Change{Kind: &api.Change_DeleteService{DeleteService: "web"}})
+			}
+
+			var saved []Own
+			f.store.View(func(tx store.ReadTx) { saved = OwnInUse(tx, f.cfg.StackVersions) })
+
+			var got []string
+			for _, image := range saved {
+				word := f.words[image.Digest.String()]
+				got = append(got, word)
+				if image.ForRollback == (word == "v4") {
+					t.Errorf("%s is only for a rollback: %v", word, image.ForRollback)
+				}
+			}
+			slices.Sort(got)
+			if !slices.Equal(got, strings.Fields(test.want)) {
+				t.Errorf("saved: %q, want %q", got, test.want)
+			}
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
+	"skein/manager/images"
 	"skein/manager/store"
 )
 
@@ -27,6 +28,8 @@ type Config struct {
 	Adopt func(context.Context, ...volume.Request) ([]volume.Outcome, error)
 	// HooksRunSince returns the hooks that deploys of a stack have run since a time. The abandoned ones must not run again.
 	HooksRunSince func(tx store.ReadTx, stack string, since time.Time) (inForce, abandoned []string)
+	// StackVersions tells which images the rollback of a stack needs.
+	StackVersions images.StackVersions
 }
 
 // Backups is the feature of one manager.

@@ -185,7 +185,8 @@ func newWorld(t *testing.T) *world {
 	s, log := storetest.New()
 	w.log = log
 	w.Backups = New(Config{
-		NodeID: "n", Adopt: func(context.Context, ...volume.Request) ([]volume.Outcome, error) { return nil, nil },
+		StackVersions: func(store.ReadTx, string) []*swarm.ServiceSpec { return nil },
+		NodeID:        "n", Adopt: func(context.Context, ...volume.Request) ([]volume.Outcome, error) { return nil, nil },
 		Env: feature.Env{
 			Store: s, Log: slog.New(slog.DiscardHandler), Linearize: func(context.Context) error { return nil },
 			DialNode: func(_, _ string) (*grpc.ClientConn, error) {

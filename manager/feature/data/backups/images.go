@@ -36,7 +36,7 @@ func imageName(img images.Own, cluster string) backup.Name {
 func (s *saver) saveImages(ctx context.Context) (failed error) {
 	var needed []images.Own
 	var nodes []*store.Node
-	err := s.Store.View(func(tx store.ReadTx) { needed, nodes = images.OwnInUse(tx), slices.Clone(tx.Nodes()) })
+	err := s.Store.View(func(tx store.ReadTx) { needed, nodes = images.OwnInUse(tx, s.StackVersions), slices.Clone(tx.Nodes()) })
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (s *saver) saveImage(ctx context.Context, img images.Own, name backup.Name,
 // restoreImages gives this manager's node the images that services need and that no registry need have. The others fetch them from there.
 func (b *Backups) restoreImages(ctx context.Context, sel backup.Selection) (outcomes []backup.Outcome, _ error) {
 	var needed []images.Own
-	if err := b.Store.View(func(tx store.ReadTx) { needed = images.OwnInUse(tx) }); err != nil || len(needed) == 0 {
+	if err := b.Store.View(func(tx store.ReadTx) { needed = images.OwnInUse(tx, b.StackVersions) }); err != nil || len(needed) == 0 {
 		return nil, err
 	}
 	opened, cluster, err := b.openTargets(sel)
