@@ -3,7 +3,6 @@ package stack
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"skein/manager/api/project"
 )
@@ -25,20 +24,7 @@ func isClutter(name string) bool {
 
 // skipClutter leaves out .git and .DS_Store, except for those that the deployed services have: to take them away would restart the tasks.
 func (s *Stack) skipClutter(source string) skipFunc {
-	var uploaded []string
-	for _, m := range s.deployedMounts(source) {
-		uploaded = append(uploaded, m.seeds()...)
-	}
-	for _, use := range s.bound[source].uses {
-		service := s.before[s.Name+"_"+use.service]
-		for _, ref := range orZero(service.Spec.TaskTemplate.ContainerSpec).Secrets {
-			name, isBelow := strings.CutPrefix(orZero(ref.File).Name, use.target+"/")
-			if isBelow {
-				uploaded = append(uploaded, name)
-			}
-		}
-	}
-
+	uploaded := s.deployedFiles(source)
 	return func(name string) bool {
 		return isClutter(name) && !slices.ContainsFunc(uploaded, func(file string) bool { return project.Within(file, name) })
 	}

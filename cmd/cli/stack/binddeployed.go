@@ -74,6 +74,23 @@ func (s *Stack) hasSeeds(source string) bool {
 	return slices.ContainsFunc(s.deployedMounts(source), func(m deployedMount) bool { return len(m.seeds()) > 0 })
 }
 
+// deployedFiles returns the names below a bound folder of the files that deployed services have as secrets or as seeds.
+func (s *Stack) deployedFiles(source string) (uploaded []string) {
+	for _, m := range s.deployedMounts(source) {
+		uploaded = append(uploaded, m.seeds()...)
+	}
+	for _, use := range s.bound[source].uses {
+		service := s.before[s.Name+"_"+use.service]
+		for _, ref := range orZero(service.Spec.TaskTemplate.ContainerSpec).Secrets {
+			name, isBelow := strings.CutPrefix(orZero(ref.File).Name, use.target+"/")
+			if isBelow {
+				uploaded = append(uploaded, name)
+			}
+		}
+	}
+	return uploaded
+}
+
 // hasUploadedFolder reports whether a deployed service has read-only files in the place of a bound folder, as secrets or as an image.
 func (s *Stack) hasUploadedFolder(source string) bool {
 	for _, use := range s.bound[source].uses {

@@ -79,15 +79,20 @@ func (d *Deployment) refuseUnreadFolders(binds []project.Bind) error {
 		isUnread := b.Outcome().Is(project.BindEmpty, project.BindInDoubt)
 
 		// The gate passes every preview, and a preview's bind without files reaches the managers as an empty volume.
-		hadFiles := failure != nil && s.hasSeeds(b.Source) || s.hasUploadedFolder(b.Source)
-		isStalePreview := d.Preview != nil && isUnread && hadFiles
+		isUnreadInPreview := d.Preview != nil && isUnread
+		losesFiles := isUnreadInPreview && s.hasUploadedFolder(b.Source)
+		keepsOldSeeds := isUnreadInPreview && failure != nil && s.hasSeeds(b.Source)
 
 		// Only a new bind gets seeds, so to fetch the submodule after this deploy would be too late.
 		beginsIncomplete := isUnfetched(failure) && len(s.deployedMounts(b.Source)) == 0
 
-		if isStalePreview || beginsIncomplete {
-			refusals = append(refusals, fmt.Errorf(`%s cannot be uploaded: %s. Or set "x-skein: {binds: {%s: node}}" to upload nothing there`,
-				b.Path, b.Why, printable.YAMLPath(b.Path)))
+		cause := fmt.Sprintf("%s cannot be uploaded: %s", b.Path, b.Why)
+		fix := fmt.Sprintf(`Or set "x-skein: {binds: {%s: node}}" to upload nothing there`, printable.YAMLPath(b.Path))
+		switch {
+		case losesFiles || beginsIncomplete:
+			refusals = append(refusals, fmt.Errorf("%s. %s", cause, fix))
+		case keepsOldSeeds: // As for any other stack, --allow lifts this.
+			s.localRisks = append(s.localRisks, project.Risk{Code: project.RiskOldCode, Name: b.Path, Cause: cause, Fix: fix})
 		}
 	}
 	return errors.Join(refusals...)

@@ -1,6 +1,8 @@
 package stack
 
 import (
+	"cmp"
+	"io"
 	"os/exec"
 	"strings"
 	"testing"
@@ -63,7 +65,7 @@ func TestAnOutgrownFolderOfAPreview(t *testing.T) {
 			if !c.isGated {
 				d.Preview = &preview.Preview{}
 			}
-			if err := d.refuseUnreadFolders(binds); (err != nil) != c.refused {
+			if err := cmp.Or(d.refuseUnreadFolders(binds), d.refuseLocalRisks(io.Discard)); (err != nil) != c.refused {
 				t.Errorf("got %v, want a refusal: %v", err, c.refused)
 			}
 		})
@@ -132,7 +134,7 @@ func TestAFolderThatCannotBeRead(t *testing.T) {
 			if test.isPreview {
 				d.Preview = &preview.Preview{}
 			}
-			if err := d.refuseUnreadFolders(binds); (err != nil) != test.refused {
+			if err := cmp.Or(d.refuseUnreadFolders(binds), d.refuseLocalRisks(io.Discard)); (err != nil) != test.refused {
 				t.Errorf("got %v, want a refusal: %v", err, test.refused)
 			}
 		})

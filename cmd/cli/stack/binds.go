@@ -35,6 +35,8 @@ type boundPath struct {
 
 	listing *listing // if it is uploaded as an image
 
+	emptySubmodules []string // in or around a path that is meant to be uploaded as it is on disk
+
 	outsideGit   bool     // it has no seeds, because it is in no checkout
 	seedsFailure error    // it has no seeds, because its tracked files are too large or cannot be read
 	tracked      []string // with seedsFailure, as far as they are known
@@ -256,6 +258,7 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 	}
 	if source.edited == nil { // Files from the web UI have no folder on this machine.
 		s.addSeeds(ctx, binds)
+		s.findEmptySubmodules(ctx, binds)
 		s.localFiles = s.sampleBinds(binds)
 	}
 	if err := d.refuseUnreadFolders(binds); err != nil {

@@ -213,6 +213,35 @@ func (g *checkouts) trackedInSubmodule(ctx context.Context, folder string) ([]st
 	return g.trackedBelow(ctx, folder)
 }
 
+// emptySubmodules returns the submodules in or around a path that are not checked out. It runs git only in a checkout that has
+// submodules, and finds none if that fails: most folders have none, and must not need Git.
+func (g *checkouts) emptySubmodules(ctx context.Context, path string) (folders []string) {
+	path = withoutLinks(path)
+	c := g.of(ctx, path)
+	if c == nil || isMissing(filepath.Join(c.top, ".gitmodules")) {
+		return nil
+	}
+	index, err := c.index()
+	if err != nil {
+		return nil
+	}
+
+	for _, name := range index.submodules {
+		submodule := filepath.Join(c.top, name)
+		if !isInFolder(path, submodule) && !isInFolder(submodule, path) {
+			continue
+		}
+
+		isFolder, lacks := lookAt(submodule, func(entry string) bool { return entry == finderEntry })
+		if isFolder && lacks != "" {
+			folders = append(folders, submodule)
+		} else if checkoutTop(submodule) == submodule {
+			folders = append(folders, g.emptySubmodules(ctx, submodule)...)
+		}
+	}
+	return folders
+}
+
 // nameOf returns the name of a path in the index. On macOS, ./Site opens the folder that Git calls site.
 func (x gitIndex) nameOf(top, path string) string {
 	name, _ := pathWithin(top, path) // The top was found from the path.

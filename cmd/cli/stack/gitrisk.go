@@ -75,5 +75,9 @@ func (d *Deployment) refuseWithoutGit(ctx context.Context, source *Source) error
 	if err := d.RefuseRisks([]project.PlanNotice{risk.Refusal()}, true); err != nil {
 		return refusedRisks{err}
 	}
+
+	if d.Preview != nil { // The gate passes every preview, so its plan does not say this.
+		noteAllowed(hidingWriter{d, source}, risk)
+	}
 	return nil
 }

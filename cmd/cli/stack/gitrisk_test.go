@@ -171,3 +171,26 @@ func TestAFailureOfGitStopsEveryBuild(t *testing.T) {
 		})
 	}
 }
+
+func TestWhoSaysThatAFailureOfGitIsAllowed(t *testing.T) {
+	tests := []struct {
+		name       string
+		preview    *preview.Preview
+		clientSays bool
+	}{
+		{name: "the plan of a deploy"},
+		{name: "the client of a preview", preview: &preview.Preview{}, clientSays: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			writeTree(t, map[string]string{"compose.yaml": webWith(`volumes: [./site:/s]`), "site/page": "a"})
+			runScript(t, "git init -q; echo damaged >.git/index")
+
+			d := must(gitDeploy{Options: Options{Preview: test.preview, RefuseRisks: allowing(gitRiskName)}}.prepare(t))
+			said := d.cli.(*terminal).String()
+			if strings.Contains(said, "allowed: git fails") != test.clientSays {
+				t.Errorf("the client says %q", said)
+			}
+		})
+	}
+}

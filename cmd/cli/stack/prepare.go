@@ -199,6 +199,10 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if err := d.refuseWithoutGit(ctx, source); err != nil {
 		return err
 	}
+	d.stack.judgeEmptySubmodules()
+	if err := d.refuseLocalRisks(notices); err != nil {
+		return err
+	}
 
 	if d.ImagesFrom != "" {
 		return d.takeImages()

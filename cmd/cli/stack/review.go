@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -27,6 +29,34 @@ func (s *Stack) addRisk(risks ...project.Risk) { s.risks = append(s.risks, risks
 
 // refusedRisks is an error of Options.RefuseRisks.
 type refusedRisks struct{ error }
+
+// refuseLocalRisks does the gate's part for the risks that managers do not judge, so it also stops a plan and a preview.
+func (d *Deployment) refuseLocalRisks(notices io.Writer) error {
+	var plan project.Plan
+	for _, risk := range d.stack.localRisks {
+		plan.Notices = append(plan.Notices, risk.Refusal())
+	}
+	if len(plan.Notices) == 0 {
+		return nil
+	}
+
+	if d.RefuseRisks == nil {
+		return plan.Refusal()
+	}
+	if err := d.RefuseRisks(plan.Notices, true); err != nil {
+		return refusedRisks{err}
+	}
+
+	for _, risk := range d.stack.localRisks {
+		noteAllowed(notices, risk)
+	}
+	return nil
+}
+
+// noteAllowed says what a plan would say of an allowed risk.
+func noteAllowed(notices io.Writer, risk project.Risk) {
+	fmt.Fprintln(notices, "note: allowed:", printable.Line(risk.Cause))
+}
 
 // refuseBeforeBuilds spares a deploy that the gate will refuse its builds, which take minutes and move the names of images.
 func (d *Deployment) refuseBeforeBuilds(source *Source) error {

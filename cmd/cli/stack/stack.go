@@ -30,13 +30,15 @@ type Stack struct {
 	missingValues    []stackfile.Note // see warnOfMissingValue
 	notices          []project.PlanNotice
 	risks            []project.Risk
-	misreadKeys      []misreadKey
-	droppedKeys      []droppedKey
-	harmless         []harmlessKey     // among Ignored
-	aliasAdvice      map[string]string // by the key of a service: see adviseAliases
-	files            []stackfile.File
-	secretFiles      []string
-	source           *project.Source // for the cluster's record, if it keeps one
+	// localRisks are those that the client refuses itself.
+	localRisks  []project.Risk
+	misreadKeys []misreadKey
+	droppedKeys []droppedKey
+	harmless    []harmlessKey     // among Ignored
+	aliasAdvice map[string]string // by the key of a service: see adviseAliases
+	files       []stackfile.File
+	secretFiles []string
+	source      *project.Source // for the cluster's record, if it keeps one
 
 	git *checkouts // the Source's
 	// findCandidates finds the files that are credential files unless Git tracks them. It is set for a deploy.
