@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -109,6 +110,56 @@ func TestARollbackByHandIsRefusedWithoutItsImage(t *testing.T) {
 				}
 				if test.want != nil {
 					c.is(shop(app("web", "v3")))
+				}
+			})
+		})
+	}
+}
+
+func TestARefusedRollbackNamesARevisionWithImages(t *testing.T) {
+	for _, test := range []struct {
+		name, gone string
+		deploys    []project.Project
+		rollsBack  string // a service, after the deploys
+		want       []string
+	}{
+		{
+			name: "an older one", gone: "v2",
+			deploys: []project.Project{shop(app("web", "v1")), shop(app("web", "v2")), shop(app("web", "v3"))},
+			want:    []string{"to revision 2:", "--to 1 shop"},
+		},
+		{
+			name: "none", gone: "v1",
+			deploys: []project.Project{shop(app("web", "v1")), shop(app("web", "v2"))},
+			want:    []string{"to revision 1:", "No other good revision"},
+		},
+		{
+			name: "after the rollback of one service", gone: "t1", rollsBack: "web",
+			deploys: []project.Project{
+				shop(app("web", "v1"), app("tiles", "t1")),
+				shop(app("web", "v2"), app("tiles", "t2")),
+				shop(app("web", "v2"), app("tiles", "t3")),
+			},
+			want: []string{"to revision 1:", "--to 3 shop"},
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				for _, p := range test.deploys {
+					c.deploy(p, project.Succeeded)
+				}
+				if test.rollsBack != "" {
+					svc := c.service(test.rollsBack)
+					c.must(c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: svc.Id, Version: svc.Meta.Version, Rollback: "previous"}))
+					synctest.Sleep(time.Minute)
+				}
+				c.goneImage = test.gone
+
+				_, err := c.call(post+"rollback", "shop", project.Rollback{})
+				for _, want := range test.want {
+					if err == nil || !strings.Contains(err.Error(), want) {
+						c.Errorf("got %v, want %q in it", err, want)
+					}
 				}
 			})
 		})

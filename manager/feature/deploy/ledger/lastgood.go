@@ -162,6 +162,23 @@ func PreviousGood(points []ReturnPoint, current Revision) uint64 {
 	return 0
 }
 
+// OtherGood lists the good revisions that differ from the one in force, the newest first. Unlike PreviousGood, it also has those that
+// somebody has rolled back from.
+func OtherGood(points []ReturnPoint, current Revision) (good []ReturnPoint) {
+	inForce := current
+	if i := slices.IndexFunc(points, ReturnPoint.TookEffect); i >= 0 && len(current.Services) > 0 {
+		inForce = points[i].Content.With(current.Settings())
+	}
+
+	for _, point := range points {
+		hasContent := point.Content.Services != nil
+		if hasContent && point.IsGood() && !alike(point.Content.withoutJobs(), inForce.withoutJobs()) {
+			good = append(good, point)
+		}
+	}
+	return good
+}
+
 func (r Revision) withoutJobs() Revision {
 	r.Services = maps.Clone(r.Services)
 	maps.DeleteFunc(r.Services, func(_ string, svc Service) bool { return RunsWhenWritten(svc.Spec) })
