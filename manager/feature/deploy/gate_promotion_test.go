@@ -4,12 +4,15 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/moby/moby/api/types/mount"
+
 	"skein/manager/api/project"
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/plan"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
+	"skein/runtime/packed"
 )
 
 func TestAPromotionAfterAFailedDeploy(t *testing.T) {
@@ -73,6 +76,59 @@ func TestAPromotionAfterAFailedDeploy(t *testing.T) {
 				if got != test.want {
 					t.Errorf("at stake: %q, want %q", got, test.want)
 				}
+			})
+		})
+	}
+}
+
+func TestAPromotionWithTheBoundFilesOfAFailedDeploy(t *testing.T) {
+	const source = "/ci/conf"
+	file := func(content string) []project.Bind {
+		return []project.Bind{{Path: "./conf", Source: source, Relative: true, Files: []project.File{{Name: "app", Mode: 0o644, Content: []byte(content)}}}}
+	}
+	large := func(letter string) []project.Bind {
+		layer := packed.Layer{Digest: digestNamed(letter), Size: 1 << 20}
+		return []project.Bind{{Path: "./conf", Source: source, Relative: true, Packed: &project.Packed{Layer: layer}}}
+	}
+	version := func(image string, binds []project.Bind) project.Project {
+		p := shop(app("web", image))
+		p.Source = &project.Source{Files: []project.SourceFile{{Name: "compose.yaml"}}, Commit: project.Commit{ID: "a"}}
+		p.Binds = binds
+		if binds != nil {
+			p.Services[0].Spec.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeBind, Source: source, Target: "/conf", ReadOnly: true}}
+		}
+		return p
+	}
+
+	tests := []struct {
+		name                   string
+		good, failed, promoted []project.Bind
+		isRefused              bool
+	}{
+		{name: "the failed edit", good: file("ok"), failed: file("bad"), promoted: file("bad"), isRefused: true},
+		{name: "the emptied file", good: file("ok"), failed: file(""), promoted: file(""), isRefused: true},
+		{name: "the edit is undone", good: file("ok"), failed: file("bad"), promoted: file("ok")},
+		{name: "another edit", good: file("ok"), failed: file("bad"), promoted: file("other")},
+		{name: "something else has failed", good: file("ok"), failed: file("ok"), promoted: file("ok")},
+		{name: "the bind was new in staging", failed: file("ok"), promoted: file("ok")},
+		{name: "the failed edit of a large folder", good: large("a"), failed: large("b"), promoted: large("b"), isRefused: true},
+		{name: "that edit is undone", good: large("a"), failed: large("b"), promoted: large("a")},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(version("v1", test.good), project.Succeeded)
+				c.deploy(version("crash", test.failed), project.RolledBack)
+
+				promotion := version("v1", test.promoted)
+				promotion.Promotion = &project.Promotion{From: "shop.1"}
+
+				c.store.View(func(tx store.ReadTx) {
+					change := &review.Change{Stack: "live", Project: &promotion, Client: project.Review{CheckoutCommit: "a"}, Cluster: tx}
+					if risks := risksWithCode(project.RiskFailedRelease, change); (len(risks) > 0) != test.isRefused {
+						c.Errorf("got %v, want a refusal: %v", risks, test.isRefused)
+					}
+				})
 			})
 		})
 	}

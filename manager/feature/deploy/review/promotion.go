@@ -42,8 +42,10 @@ func (c *Change) failedReleaseRisks() []project.Risk {
 	}
 
 	isAtGoodCommit := good.Commit.ID != "" && c.Client.CheckoutCommit == good.Commit.ID
-	hasFailedEdits := ledger.HaveDifferentFiles(*c.Project.Source, good) && !ledger.HaveDifferentFiles(*c.Project.Source, tried) // which were never committed
-	if isAtGoodCommit && !hasFailedEdits {
+
+	// The edits that have failed may never have been committed.
+	hasFailedComposeFiles := ledger.HaveDifferentFiles(*c.Project.Source, good) && !ledger.HaveDifferentFiles(*c.Project.Source, tried)
+	if isAtGoodCommit && !hasFailedComposeFiles && !c.hasFailedUpload(stack, c.Project.Promotion.From, latest.ID) {
 		return nil
 	}
 
