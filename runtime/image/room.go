@@ -78,10 +78,19 @@ func (g *loadGuard) fits(bytes int64) error {
 	if bytes+kept <= free {
 		return g.s.checkDisk()
 	}
+	return errNoRoom(g.s.root, free, kept, bytes)
+}
 
+// errNoRoom names each number that goes into its advice. needed is 0 in the middle of a write.
+func errNoRoom(root string, free, kept, needed int64) error {
 	size := func(n int64) string { return units.BytesSize(float64(n)) }
-	return kind(errdefs.ErrResourceExhausted, "the disk of %s has %s free, and %s must stay free for running apps: free at least %s more",
-		g.s.root, size(free), size(kept), size(bytes+kept-free))
+
+	has := size(free) + " free"
+	if needed > 0 {
+		has += ", the new data needs " + size(needed)
+	}
+	return kind(errdefs.ErrResourceExhausted, "the disk of %s has %s, and %s must stay free for running apps: free at least %s more",
+		root, has, size(kept), size(needed+kept-free))
 }
 
 func (s *store) space() (free, kept int64, _ error) {
