@@ -153,8 +153,14 @@ func (p *pass) mayGiveWay(s *slot, old *store.Task) bool {
 	if !p.rules().DefaultOrder {
 		return false
 	}
-	// A slot that is in the middle of its own handover may be about to free the extra room, or may just have, before placement has seen it.
 	s.blocked = true
+
+	// Another replica is being replaced after a drain or a crash. A short wait for it saves an outage.
+	if !othersServe && p.sum.starting > 0 {
+		return false
+	}
+
+	// A slot that is in the middle of its own handover may be about to free the extra room, or may just have, before placement has seen it.
 	return p.sum.inFlight == 0 && !p.room().FitsBeside(old)
 }
 

@@ -85,6 +85,7 @@ func (p *pass) progressOf(s *slot, tried attempt) progress {
 // noteServing fills in who serves in the slot, as it will be after the stops of this pass.
 func (p *pass) noteServing(s *slot, sh *share) {
 	sh.serving, sh.servingOld, sh.servingGood, sh.inFlight = false, false, false, false
+	sh.starting = false
 	for _, t := range s.tasks {
 		switch {
 		case !t.Live() || !p.reachable(t):
@@ -95,6 +96,8 @@ func (p *pass) noteServing(s *slot, sh *share) {
 			sh.servingGood = sh.servingGood || p.servesLastGood(t)
 		case t.Desired > api.TaskRunning || s.ending[t]:
 			sh.inFlight = true
+		case t.Desired == api.TaskRunning && t.State < api.TaskRunning:
+			sh.starting = true
 		}
 	}
 	if sh.busy && (!sh.serving || s.newest().Live()) {

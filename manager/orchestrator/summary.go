@@ -39,6 +39,7 @@ type share struct {
 	servingOld  bool // one of an earlier version does
 	servingGood bool // one of the last good version does
 	inFlight    bool // one task starts or stops, or two run side by side
+	starting    bool // a task on a living node was told to run, and does not yet
 
 	absent  bool // of a global service: its node is down or silent
 	present bool // a task has run there, and the update can reach it
@@ -76,7 +77,7 @@ type results struct {
 type sums struct {
 	made, busy, coming, dirtySlots, leaving, moving, failed int
 	serving, servingOld, servingGood                        int
-	inFlight, down, watched, passed, stranded               int
+	inFlight, starting, down, watched, passed, stranded     int
 	servingNew, proven, needsRoom                           int
 	broken, onTrial, passedEarlier, absent, present         int
 	wanting, hasRun, failedToStart                          int
@@ -131,7 +132,7 @@ func (m *summary) count(s *share, by int) {
 	}{
 		{s.made, &m.made}, {s.busy, &m.busy}, {s.coming, &m.coming}, {s.dirty, &m.dirtySlots}, {s.leave, &m.leaving}, {s.moving, &m.moving}, {s.failed != "", &m.failed},
 		{s.serving, &m.serving}, {s.servingOld, &m.servingOld}, {s.servingGood, &m.servingGood},
-		{s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
+		{s.inFlight, &m.inFlight}, {s.starting, &m.starting}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
 		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
 		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial}, {s.absent, &m.absent}, {s.present, &m.present},
 		{s.passedEarlier, &m.passedEarlier}, {s.wanting, &m.wanting}, {s.hasRun, &m.hasRun},
