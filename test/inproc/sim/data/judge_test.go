@@ -134,7 +134,7 @@ func (r *rollouts) hasEnded(tx store.ReadTx, service string) bool {
 // lacksRoom reports whether the usable nodes are too small for the replicas of web, and for an extra one if its update needs that.
 func (r *rollouts) lacksRoom(tx store.ReadTx) bool {
 	needed := adjusted.Replicas(tx, stackService(tx, web))
-	if r.order == "start-first" || r.order == "default" && needed == 1 {
+	if r.order == "start-first" {
 		needed++
 	}
 	return needed > r.usableNodes()*r.room()
@@ -199,6 +199,39 @@ func isScaledAway(tx store.ReadTx, p *process) bool {
 	return !wantedSlots[p.slot] && len(wantedSlots) >= adjusted.Replicas(tx, svc)
 }
 
+// isLone reports whether no other replica than that of a process runs or starts on a node that is up.
+func isLone(tx store.ReadTx, p *process) bool {
+	for _, t := range tx.TasksByService(stackService(tx, p.service).Id) {
+		if t.Slot != p.slot && t.Live() && t.Desired == api.TaskRunning && isKnownUp(tx.Node(t.NodeID)) {
+			return false
+		}
+	}
+	return true
+}
+
+// isKnownUp reports whether a node has been ready for so long that the last decision has seen it.
+func isKnownUp(node *store.Node) bool {
+	status := node.GetStatus()
+	return status.GetState() == "ready" && time.Since(time.Unix(0, status.GetSince())) > inTransit
+}
+
+// reservationsLeaveNoRoom reports whether the leader knows of no node that could take another task of web.
+func (r *rollouts) reservationsLeaveNoRoom(tx store.ReadTx) bool {
+	reserving := map[string]int{} // by node
+	for _, t := range tx.TasksByService(stackService(tx, web).Id) {
+		if t.Live() {
+			reserving[t.NodeID]++
+		}
+	}
+
+	for _, node := range tx.Nodes() {
+		if isKnownUp(node) && node.Availability == "active" && reserving[node.Id] < r.room() {
+			return false
+		}
+	}
+	return true
+}
+
 // faultOfStop says why a serving process should have gone on, or returns "".
 func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
 	if isScaledAway(tx, stopped) {
@@ -218,18 +251,21 @@ func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
 		oldRemains = oldRemains || runs && p.image == stopped.image
 		newPassed = newPassed || p.image == imageOf(svc) && p.passedBy(time.Now())
 	}
-	startFirst := r.order != "stop-first"
+
+	// The manual's exception, if Skein has chosen the order: "stops first, even a single replica".
+	isLoneWithoutRoom := stopped.service == web && isLone(tx, stopped) && r.reservationsLeaveNoRoom(tx)
+	stopsFirst := r.order == "stop-first" || r.order == "default" && isLoneWithoutRoom
 	givesWay := r.order == "default" && r.variant == "tight" && stopped.service == web && othersServe
 	deploying := r.open != nil && r.open.deployID != "" && r.open.fromRest && r.open.image == imageOf(svc) && stopped.image != r.open.image
 	status := tx.Node(stopped.machine.id).Status
 	down := status.GetState() == "down"
 	knownDown := down && time.Since(time.Unix(0, status.GetSince())) > inTransit
 	switch {
-	case startFirst && deploying && !down && !oldRemains && !newPassed:
+	case !stopsFirst && deploying && !down && !oldRemains && !newPassed:
 		return "it is the last of its version, and no new task has passed its monitor time"
 	case replaced:
 		return ""
-	case startFirst && !givesWay:
+	case !stopsFirst && !givesWay:
 		return "its replacement is not ready"
 	case behaviour(imageOf(svc)) == tooLarge && !prepared:
 		return "its replacement fits nowhere"
