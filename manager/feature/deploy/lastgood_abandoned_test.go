@@ -94,6 +94,11 @@ func TestARollbackSkipsAbandonedVersions(t *testing.T) {
 		{"a corrected typo abandons nothing", "release a; release a pg2; set KEY=typo; service-rollback; set KEY=new; rollback", "a [KEY=new TAG=] pg"},
 		{"nor with Docker's rollback", "release a; release b; release b pg2; set KEY=typo; docker-rollback; set KEY=new; rollback", "b [KEY=new TAG=] pg"},
 		{"a typo does not return", "release a; set KEY=typo; service-rollback; set A=1; no-rollback", "a [A=1 KEY=old TAG=] pg"},
+		{
+			"left without a variable that was undone with a later version",
+			"release a; release b; update c &; set KEY=new; docker-rollback; release d; set A=1; rollback; service-rollback; no-rollback",
+			"a [A=1 KEY=new TAG=] pg",
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {

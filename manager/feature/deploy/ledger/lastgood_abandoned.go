@@ -46,13 +46,21 @@ func (p ReturnPoint) abandonedServices(older []ReturnPoint) (found []abandonedSe
 	for name, digest := range p.Abandons {
 		// The digest covers the variables and passwords of its time, so it serves only to find the spec.
 		asRecorded := abandonedService{name: name, version: digest}
+		storedAs := map[string]bool{} // the versions of what was found, with the variables of their time
 		for _, earlier := range older {
 			// An automatic rollback is no revision, so the spec that it wrote may be stored only without the values that it kept.
 			forms := []Revision{earlier.Stored, earlier.Stored.withGatesOf(p.Stored), earlier.Content, earlier.outcome}
-			if slices.ContainsFunc(forms, asRecorded.isRecordedIn) {
-				version := VersionInStack(earlier.outcome.Services[name].Spec)
-				found = append(found, abandonedService{name: name, version: version, foundIn: earlier.Revision})
+			stored := VersionInStack(earlier.Stored.Services[name].Spec)
+
+			// Release b is deployed, KEY is set, and a rollback returns to b without KEY. Today the deploy would come back with KEY, and
+			// that rollback without it. Both were stored as the same version, so whoever leaves one has left the other.
+			if !storedAs[stored] && !slices.ContainsFunc(forms, asRecorded.isRecordedIn) {
+				continue
 			}
+
+			storedAs[stored] = true
+			version := VersionInStack(earlier.outcome.Services[name].Spec)
+			found = append(found, abandonedService{name: name, version: version, foundIn: earlier.Revision})
 		}
 	}
 
