@@ -24,6 +24,8 @@ import (
 
 // This file tests the updates that no plan has made: service update, and docker stack deploy.
 
+var askedToPause = with(`"Labels":{%q:"true"}`, rollout.LabelPauses)
+
 func keyIs(value string) option {
 	return func(s *project.Service) { s.Spec.TaskTemplate.ContainerSpec.Env = []string{"KEY=" + value} }
 }
@@ -38,7 +40,6 @@ func (s keyedSite) wantKey(want string) {
 func TestUpdateByHandIsJudgedByAnswers(t *testing.T) {
 	label := with(`"Labels":{"note":"mine"}`)
 	frozen := with(`"Labels":{%q:"on"}`, api.LabelFreeze)
-	pauses := with(`"Labels":{%q:"true"}`, rollout.LabelPauses)
 	stopFirst := with(`"UpdateConfig":{"Order":"stop-first"}`)
 
 	for _, test := range []struct {
@@ -57,7 +58,7 @@ func TestUpdateByHandIsJudgedByAnswers(t *testing.T) {
 		{name: "bad, stop-first", key: "wrong", inFile: []option{stopFirst}, want: project.RolledBack, wantKey: "old"},
 		{name: "the file says pause", key: "wrong", inFile: []option{onFailure("pause")}, want: project.Failed, wantKey: "wrong"},
 		{name: "the file says continue", key: "wrong", inFile: []option{onFailure("continue")}, want: project.Failed, wantKey: "wrong"},
-		{name: "the command says pause", key: "wrong", byHand: []option{pauses}, want: project.Failed, wantKey: "wrong"},
+		{name: "the command says pause", key: "wrong", byHand: []option{askedToPause}, want: project.Failed, wantKey: "wrong"},
 		{name: "frozen", key: "wrong", byHand: []option{frozen}, want: project.Failed, wantKey: "wrong"},
 		{name: "not compared", key: "wrong", byHand: []option{noComparison}, want: project.Succeeded, wantKey: "wrong"},
 		{name: "a label", key: "wrong", meanwhile: func(s keyedSite) { s.editService(s.user, label) }, want: project.RolledBack, wantKey: "old"},

@@ -102,7 +102,7 @@ func TestNewDependencyWithoutHealthCheckGetsTime(t *testing.T) {
 
 func TestCrashLoopExcusesNothing(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		c.deploy(shop(app("db", "v1"), app("web", "v1", after("db", project.Started))), project.Succeeded)
+		c.deploy(shop(app("db", "v1"), app("web", "v1", after("db", project.Started), onFailure("pause"))), project.Succeeded)
 		c.send(app("db", "sick", with(`"UpdateConfig":{"FailureAction":"continue"}`)))
 		time.Sleep(time.Minute)
 		c.send(app("web", "client"))

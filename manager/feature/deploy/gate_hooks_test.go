@@ -54,13 +54,13 @@ func TestAKeptSwitchIsAllowedOnce(t *testing.T) {
 		c.deploy(c.fromFiles("a", "1"), project.Succeeded)
 
 		c.deploy(kept("a"), project.Succeeded) // It runs no hook, so it settles nothing.
-		c.refuses("apply", kept("b"), "--allow PASS")
+		c.refuses("apply", kept("b"), "allow=PASS")
 
 		c.deployAllowing(kept("b"), project.Succeeded, "PASS")
 		c.deploy(kept("c"), project.Succeeded)
 
 		c.deploy(c.fromFiles("d", "1"), project.Succeeded)
-		c.refuses("apply", kept("e"), "--allow PASS")
+		c.refuses("apply", kept("e"), "allow=PASS")
 	})
 }
 

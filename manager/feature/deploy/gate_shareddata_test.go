@@ -73,7 +73,7 @@ func TestTheSamePathOnAnotherNodeIsNotShared(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deployNeighbour("blog", storedIn("/srv/up:/d"), on("n1"))
 		c.claimAll()
-		c.refuses("apply", shop(app("web", "v1", storedIn("/srv/up:/d"))), "--allow /srv/up")
+		c.refuses("apply", shop(app("web", "v1", storedIn("/srv/up:/d"))), "allow=%2Fsrv%2Fup")
 		c.deploy(shop(app("web", "v1", storedIn("/srv/up:/d"), on("n2"))), project.Succeeded)
 	})
 }

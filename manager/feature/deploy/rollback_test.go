@@ -33,12 +33,13 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		{"deploy a failure=rollback; rotate &; update sick", "a x1 key2"},
 		{"deploy a failure=rollback; rotate; update sick", "a x1 key2"},
 		{"deploy a failure=rollback; update sick replicas=3", "a x1 key1"},
+		{"deploy a; update sick &; scale 3", "a x3 key1"},
 
 		// A service by hand.
-		{"deploy a; update sick; scale 3; service-rollback", "a x3 key1"},
-		{"deploy a; update sick; scale 3; docker-rollback", "a x3 key1"},
-		{"deploy a; update sick; update crash; service-rollback", "a x1 key1"},
-		{"deploy a; update sick; update crash; docker-rollback", "a x1 key1"},
+		{"deploy a failure=pause; update sick; scale 3; service-rollback", "a x3 key1"},
+		{"deploy a failure=pause; update sick; scale 3; docker-rollback", "a x3 key1"},
+		{"deploy a failure=pause; update sick; update crash; service-rollback", "a x1 key1"},
+		{"deploy a failure=pause; update sick; update crash; docker-rollback", "a x1 key1"},
 		{"deploy a; update b; scale 3; docker-rollback", "b x1 key1"},
 		{"deploy a; update b; docker-rollback; docker-rollback", "b x1 key1"},
 		{"deploy a; update b; scale 3; rotate; restart; service-rollback", "a x3 key2"},
@@ -46,7 +47,7 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		{"deploy a; deploy b; deploy sick; service-rollback", "a x1 key1"},
 		{"deploy a; deploy b; deploy c; rollback; service-rollback", "a x1 key1"},
 		{"deploy a; update b; scale 3; as-released; service-rollback", "a x3 key1"},
-		{"deploy a replicas=2; update sick; rotate; service-rollback", "a x2 key2"},
+		{"deploy a replicas=2 failure=pause; update sick; rotate; service-rollback", "a x2 key2"},
 		{"deploy a; deploy sick failure=continue; deploy c; service-rollback", "a x1 key1"},
 
 		// A stack by hand.
@@ -55,7 +56,7 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		{"deploy a; deploy b; rotate; scale 3; update c; rollback", "b x3 key2"},
 		{"deploy a; deploy b; rotate; scale 3; update c; rollback; rollback", "a x3 key2"},
 		{"deploy a; update b; deploy c; rollback", "b x1 key1"},
-		{"deploy a; update b; update sick; update crash; rollback", "b x1 key1"},
+		{"deploy a failure=pause; update b; update sick; update crash; rollback", "b x1 key1"},
 		{"deploy a; deploy b; deploy c; rollback; rollback; no-rollback", "a x1 key1"},
 		{"deploy a; deploy b; service-rollback; no-rollback", "a x1 key1"},
 		{"deploy a; deploy b; rollback; deploy b; deploy c; rollback", "b x1 key1"},
@@ -72,7 +73,7 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		{"deploy a; deploy sick replicas=3 &; scale 4", "a x4 key1"},
 		{"deploy a; deploy b db=hang; rotate; scale 2; cancel", "a x2 key2"},
 		{"deploy a; deploy sick failure=pause; scale 3; deploy crash", "a x3 key1"},
-		{"deploy a; update b; update sick; scale 2; deploy crash", "b x2 key1"},
+		{"deploy a failure=pause; update b; update sick; scale 2; deploy crash", "b x2 key1"},
 
 		// A rotation goes back only if it has itself failed, or is all that Docker's rollback can mean.
 		{"deploy a; rotate &; deploy sick", "a x1 key2"},
@@ -115,7 +116,7 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 
 func TestScalingLeavesAnUpdatePaused(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		c.play("deploy a replicas=4; update sick")
+		c.play("deploy a replicas=4 failure=pause; update sick")
 		before := c.service("web").UpdateStatus
 		c.play("scale 5")
 		if svc := c.service("web"); !servicestatus.IsPaused(svc) || svc.UpdateStatus.Started != before.Started {

@@ -57,7 +57,7 @@ func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
 		{"a third port", steps{web("v1", port("8081")), web("v1", port("8082"))}, project.Succeeded, 3, "Ports.8081"},
 		{"a deploy of a third image", steps{web("v2"), deploy("v3")}, project.Succeeded, 3, "deploy shop.3"},
 		{"a third image that completes before a fourth", steps{web("v2"), web("v3"), complete, web("v4")}, project.Succeeded, 3, ""},
-		{"a third image that pauses", steps{web("v2"), web("crash")}, project.Failed, 3, "exit (3)"},
+		{"a third image that pauses", steps{web("v2"), web("crash", askedToPause)}, project.Failed, 3, "exit (3)"},
 		{"a third image that is rolled back", steps{web("v2"), web("crash", rollsBack)}, project.RolledBack, 0, "exit (3)"},
 
 		{"restored after it was out", steps{web("v2"), complete, web("v1")}, project.Succeeded, 0, ""},

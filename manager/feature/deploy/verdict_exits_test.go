@@ -72,8 +72,8 @@ func TestExitWithZeroInAServiceUpdate(t *testing.T) {
 		want                      swarm.UpdateState
 	}{
 		{name: "a setup script", oldImage: "exit", condition: "none", want: swarm.UpdateStateCompleted},
-		{name: "a server", oldImage: "v1", condition: "none", want: swarm.UpdateStatePaused},
-		{name: "a script that is now restarted", oldImage: "exit", condition: "any", want: swarm.UpdateStatePaused},
+		{name: "a server", oldImage: "v1", condition: "none", want: swarm.UpdateStateRollbackCompleted},
+		{name: "a script that is now restarted", oldImage: "exit", condition: "any", want: swarm.UpdateStateRollbackCompleted},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
