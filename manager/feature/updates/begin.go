@@ -32,7 +32,7 @@ func (j *Judge) open(ctx context.Context, name string) *openSite {
 	site.Read(j.store, name)
 	j.store.View(func(tx store.ReadTx) {
 		site.before = site.Open(tx, name, time.Now())
-		site.leaveOutUndoneUpdates(tx)
+		_ = store.Try(func() { site.leaveOutUndoneUpdates(tx) }) // The write reads the same document, and reports its error.
 	})
 	site.Send(ctx)
 	return site

@@ -25,11 +25,14 @@ import (
 // Update implements control.UpdateJudge.
 func (j *Judge) Update(ctx context.Context, r *api.UpdateRequest, spec *swarm.ServiceSpec, write func(control.BeginJudging) error) error {
 	var name string
-	j.store.View(func(tx store.ReadTx) {
+	undecodable := j.store.View(func(tx store.ReadTx) {
 		if svc, err := tx.FindService(r.Ref); err == nil && isJudged(tx, r, svc, spec) {
 			name = answers.SiteOf(svc)
 		}
 	})
+	if undecodable != nil {
+		return undecodable
+	}
 	if name == "" {
 		return write(func(store.WriteTx, *store.Service, *api.ServiceRecord) {}) // Scaling waits for no site.
 	}
