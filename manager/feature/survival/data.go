@@ -88,8 +88,9 @@ func (s service) standbyAdvice(data []*volumes.Copy) string {
 		// The task's other volumes are copied with it.
 		return fmt.Sprintf("add %s to volume %s", standbySetting, named[0])
 	case !volumes.WaitsForAnonymous(s.Spec):
-		// With several replicas, a named volume would start empty.
-		return `save any files of the other replicas, and deploy with "replicas: 1", which keeps this volume. "skein status" then has the next step`
+		// With several replicas, a named volume would start empty. A deploy alone would keep replicas that were added by hand.
+		return fmt.Sprintf(`save any files of the other replicas, run "skein scale %s=1", which keeps this volume, `+
+			`and have "replicas: 1" in the file. "skein status" then has the next step`, s.Spec.Name)
 	}
 	return fmt.Sprintf("mount a new named volume at %s, which takes over the files, and add %s to it", data[0].PathIn(s.Spec), standbySetting)
 }

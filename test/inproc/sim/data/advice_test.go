@@ -17,17 +17,18 @@ func TestFollowTheForecast(t *testing.T) {
 	type advice struct {
 		says   string
 		follow func(*layoutService)
+		scales []uint64 // by hand, before the deploy
 	}
 	const setting = `"x-skein: {standby: {every: 1m, failover: 30s}}"`
 	var (
 		named = []mount.Mount{volumeAt(soloVolume, "/files")}
 
-		addStandby  = advice{"add " + setting + " to volume solo", func(s *layoutService) { s.labels = standbyLabels("every=1m", "failover=30s") }}
-		addFailover = advice{`add "failover: 30s"`, func(s *layoutService) { s.labels[volume.LabelStandby+".solo.failover"] = "30s" }}
-		relax       = advice{"or relax", func(s *layoutService) { s.constraint = "" }}
-		restart     = advice{"set the restart condition", func(s *layoutService) { s.noRestart = false }}
-		oneReplica  = advice{`deploy with "replicas: 1"`, func(s *layoutService) { s.replicas = 1 }}
-		giveName    = advice{"mount a new named volume at /files, which takes over the files, and add " + setting, func(s *layoutService) {
+		addStandby  = advice{says: "add " + setting + " to volume solo", follow: func(s *layoutService) { s.labels = standbyLabels("every=1m", "failover=30s") }}
+		addFailover = advice{says: `add "failover: 30s"`, follow: func(s *layoutService) { s.labels[volume.LabelStandby+".solo.failover"] = "30s" }}
+		relax       = advice{says: "or relax", follow: func(s *layoutService) { s.constraint = "" }}
+		restart     = advice{says: "set the restart condition", follow: func(s *layoutService) { s.noRestart = false }}
+		oneReplica  = advice{says: `run "skein scale app_a=1"`, scales: []uint64{1}, follow: func(s *layoutService) { s.replicas = 1 }}
+		giveName    = advice{says: "mount a new named volume at /files, which takes over the files, and add " + setting, follow: func(s *layoutService) {
 			s.mounts = named
 			addStandby.follow(s)
 		}}
@@ -56,6 +57,7 @@ func TestFollowTheForecast(t *testing.T) {
 					if len(risks) != 1 || !strings.Contains(risks[0].Fix, step.says) {
 						t.Errorf("want the advice %q in %+v", step.says, risks)
 					}
+					r.scaleThrough(step.scales...)
 					step.follow(&test.service)
 					r.redeploy(test.service)
 				}
