@@ -24,6 +24,11 @@ func (o Outcome) addHold(serviceID string, added hold) {
 	o.holds[serviceID] = hold{update: max(held.update, added.update), recall: cmp.Or(added.recall, held.recall)}
 }
 
+// KeepUpdating makes Hold keep the update of a service from completing, whether or not it has routes. The outcome must have no fault.
+func (o Outcome) KeepUpdating(serviceID string) {
+	o.addHold(serviceID, hold{update: updatestate.HoldCompletion})
+}
+
 // Hold writes what the outcome asks of the old tasks of a change's services, where the store says otherwise.
 func (o Outcome) Hold(tx store.WriteTx, serviceIDs []string) {
 	for _, id := range serviceIDs {

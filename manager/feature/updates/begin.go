@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/answers/progress"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
@@ -47,7 +48,7 @@ func (s *openSite) leaveOutUndoneUpdates(tx store.ReadTx) {
 
 	var undone time.Time
 	for _, id := range earlier.ServiceIDs() {
-		if svc := tx.Service(id); svc != nil && answers.HasFailed(svc) && lineage.Proven(tx, svc) {
+		if svc := tx.Service(id); svc != nil && progress.HasFailed(svc) && lineage.Proven(tx, svc) {
 			undone = instant.Latest(undone, earlier.Failed, time.Unix(0, svc.UpdateStatus.Completed))
 		}
 	}
@@ -110,7 +111,7 @@ func takeOver(tx store.WriteTx, next *answers.Rollout, earlier answers.Rollout, 
 		isWrittenAgain := slices.ContainsFunc(updates, func(u newUpdate) bool { return u.svc.Id == id })
 
 		// The errors of a new version must not bring a replaced secret back, so a rotation goes on by its tasks alone.
-		goesOn := isUnproven && (earlier.IsByHand(id) || isRotation || answers.HasFailed(svc))
+		goesOn := isUnproven && (earlier.IsByHand(id) || isRotation || progress.HasFailed(svc))
 		if !goesOn && !isShielded(tx, id) {
 			answers.DropFallback(tx, id)
 			answers.Release(tx, []string{id})
@@ -123,7 +124,7 @@ func takeOver(tx store.WriteTx, next *answers.Rollout, earlier answers.Rollout, 
 		}
 
 		// A paused update of another service is a part of the site as it is now.
-		keepsBaseline = keepsBaseline || goesOn && (isWrittenAgain || !answers.HasFailed(svc))
+		keepsBaseline = keepsBaseline || goesOn && (isWrittenAgain || !progress.HasFailed(svc))
 	}
 
 	// Otherwise a bad version would be its own baseline.

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/answers/progress"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -77,7 +78,7 @@ func (j *Judge) AwaitVerdict(ctx context.Context, serviceRef string) (isStillOpe
 func automaticRollback(svc *store.Service) *api.UpdateStatus {
 	state := swarm.UpdateState(svc.UpdateStatus.GetState())
 	isRollback := state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackCompleted
-	if isRollback && answers.HasFailed(svc) && lineage.UpdateRevision(svc) == svc.Revision {
+	if isRollback && progress.HasFailed(svc) && lineage.UpdateRevision(svc) == svc.Revision {
 		return svc.UpdateStatus
 	}
 	return nil
@@ -90,7 +91,7 @@ func wouldEndBeforeVerdict(tx store.ReadTx, svc *store.Service, now time.Time) b
 		return false
 	}
 
-	p := answers.ProgressOf(tx, svc, time.Unix(0, svc.UpdateStatus.Started), now)
+	p := progress.Of(tx, svc, time.Unix(0, svc.UpdateStatus.Started), now)
 	allRun := p.Phase == answers.Ready || p.Phase == answers.Done
 	return allRun && now.Sub(p.LastStart) >= orchestrator.UpdateConfigOf(svc.Spec).Monitor-pollLag
 }

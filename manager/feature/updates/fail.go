@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/feature/answers"
+	"skein/manager/feature/answers/progress"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -111,7 +112,7 @@ func shield(tx store.WriteTx, serviceID string) bool {
 // they would otherwise stay in service for as long as the update is paused.
 func isShielded(tx store.ReadTx, serviceID string) bool {
 	svc := tx.Service(serviceID)
-	if svc == nil || !answers.HasFailed(svc) || svc.UpdateStatus.State == string(swarm.UpdateStateRollbackCompleted) {
+	if svc == nil || !progress.HasFailed(svc) || svc.UpdateStatus.State == string(swarm.UpdateStateRollbackCompleted) {
 		return false
 	}
 

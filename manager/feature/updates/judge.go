@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/answers/progress"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
@@ -123,7 +124,7 @@ func (r *run) look(tx store.WriteTx) error {
 // service ends at once. Any other may take hours, so updates that are through before it are left to its judge.
 func (r *run) awaitDeploy(tx store.WriteTx, doc store.Document[answers.Rollout]) {
 	for _, id := range doc.Value.ServiceIDs() {
-		if svc := tx.Service(id); svc != nil && !lineage.Proven(tx, svc) && !answers.HasFailed(svc) {
+		if svc := tx.Service(id); svc != nil && !lineage.Proven(tx, svc) && !progress.HasFailed(svc) {
 			return
 		}
 	}
@@ -153,7 +154,7 @@ func (r *run) judgeAnswers(tx store.WriteTx, rollout *answers.Rollout, now time.
 		r.fail(tx, rollout, judged, now)
 		return false
 	}
-	heard.KeepUpdatesOpen(updates)
+	progress.KeepOpen(heard, updates)
 	heard.Hold(tx, judged)
 	if len(heard.Waits) > 0 {
 		return false
@@ -173,17 +174,17 @@ func (r *run) judgeAnswers(tx store.WriteTx, rollout *answers.Rollout, now time.
 }
 
 // describe tells how far a rollout is. updates has those that are still judged, by service id.
-func describe(tx store.ReadTx, site string, rollout *answers.Rollout, now time.Time) (_ answers.Change, updates map[string]answers.Progress) {
+func describe(tx store.ReadTx, site string, rollout *answers.Rollout, now time.Time) (_ answers.Change, updates map[string]progress.Update) {
 	change := answers.Change{Stack: site, Services: map[string]answers.Phase{}}
 	change.RollsBackFor = func(name string) bool {
 		svc := tx.ServiceByName(name)
 		return svc != nil && rollout.IsByHand(svc.Id) && orchestrator.RollsBackOnFailure(tx, svc)
 	}
 
-	updates = map[string]answers.Progress{}
+	updates = map[string]progress.Update{}
 	for _, id := range rollout.ServiceIDs() {
 		svc := tx.Service(id)
-		p := answers.ProgressOf(tx, svc, rollout.Started, now)
+		p := progress.Of(tx, svc, rollout.Started, now)
 		if p.Phase != answers.Left {
 			updates[id] = p
 			change.ByHand = change.ByHand || rollout.IsByHand(id)
@@ -211,7 +212,7 @@ func leaveReplacedUpdates(tx store.WriteTx, site string, rollout *answers.Rollou
 
 	for _, id := range rollout.ServiceIDs() {
 		svc := tx.Service(id)
-		if svc != nil && answers.HasFailed(svc) {
+		if svc != nil && progress.HasFailed(svc) {
 			continue
 		}
 

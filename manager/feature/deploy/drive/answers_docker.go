@@ -6,6 +6,7 @@ package drive
 import (
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/answers/progress"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/store/updatestate"
@@ -39,13 +40,13 @@ func (p *pass) hasChangedTasks(st *ledger.Step, target ledger.Revision) bool {
 
 // progressOfSent returns how far an update is that docker stack deploy has written. The step cannot tell, since it runs until its update
 // completes. For all other steps the phase is Left.
-func (p *pass) progressOfSent(st *ledger.Step) answers.Progress {
+func (p *pass) progressOfSent(st *ledger.Step) progress.Update {
 	svc := p.service(st.Name)
 	isSentUpdate := p.Source == project.FromDocker && st.Action == project.Update && st.State == project.Running
 	if !isSentUpdate || svc == nil || svc.Job() || p.status[st.Name].Patient {
-		return answers.Progress{Phase: answers.Left}
+		return progress.Update{Phase: answers.Left}
 	}
-	return answers.ProgressOf(p.tx, svc, st.Written, p.now)
+	return progress.Of(p.tx, svc, st.Written, p.now)
 }
 
 // keepSentUpdatesOpen keeps Docker's client waiting for the verdict.
@@ -54,11 +55,11 @@ func (p *pass) keepSentUpdatesOpen() {
 		return
 	}
 
-	updates := map[string]answers.Progress{}
+	updates := map[string]progress.Update{}
 	for _, st := range p.Steps {
-		if progress := p.progressOfSent(st); progress.Phase != answers.Left {
-			updates[p.service(st.Name).Id] = progress
+		if update := p.progressOfSent(st); update.Phase != answers.Left {
+			updates[p.service(st.Name).Id] = update
 		}
 	}
-	p.heard.KeepUpdatesOpen(updates)
+	progress.KeepOpen(p.heard, updates)
 }

@@ -1,24 +1,23 @@
-package answers
+// Package progress reads from services and tasks how far an update is that must not complete before its verdict.
+package progress
 
 import (
 	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/feature/answers"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
-	"skein/manager/store/updatestate"
 )
-
-// This file reads from services and tasks how far an update is that must not complete before the verdict.
 
 // maxStall is how long an update may bring no task up, beyond its own delays, before the site is judged without it.
 const maxStall = 10 * time.Minute
 
-// Progress is how far the update of one service is.
-type Progress struct {
-	Phase Phase
+// Update is how far that of one service is.
+type Update struct {
+	Phase answers.Phase
 	// Moving says that new tasks are starting or being monitored. Otherwise the update may be waiting for the room of the kept task.
 	Moving bool
 	// WaitsForNode says that no new task has found a node, so the update has changed nothing yet.
@@ -27,13 +26,13 @@ type Progress struct {
 	LastStart time.Time
 }
 
-// ProgressOf reads the progress of an update that has begun at started.
-func ProgressOf(tx store.ReadTx, svc *store.Service, started, now time.Time) Progress {
+// Of reads the progress of an update that has begun at started.
+func Of(tx store.ReadTx, svc *store.Service, started, now time.Time) Update {
 	if HasFailed(svc) {
-		return Progress{Phase: Left}
+		return Update{Phase: answers.Left}
 	}
 	if lineage.Proven(tx, svc) {
-		return Progress{Phase: Done}
+		return Update{Phase: answers.Done}
 	}
 	type slot struct {
 		number uint64
@@ -75,7 +74,7 @@ func ProgressOf(tx store.ReadTx, svc *store.Service, started, now time.Time) Pro
 		}
 	}
 
-	p := Progress{Phase: Rolling, Moving: moving, LastStart: time.Unix(0, lastStart)}
+	p := Update{Phase: answers.Rolling, Moving: moving, LastStart: time.Unix(0, lastStart)}
 	allReady := len(ready) > 0 && len(ready) == len(slots)
 
 	// A connection pool stays with an old task for as long as that runs, and so hides the new version of a backend.
@@ -83,29 +82,29 @@ func ProgressOf(tx store.ReadTx, svc *store.Service, started, now time.Time) Pro
 
 	switch {
 	case allReady && !moving && !mayBeHidden:
-		p.Phase = Done
+		p.Phase = answers.Done
 	case now.Sub(p.LastStart) > maxStall+config.Delay+config.Monitor:
-		p = Progress{Phase: Left}
+		p = Update{Phase: answers.Left}
 	case allReady:
-		p.Phase = Ready
+		p.Phase = answers.Ready
 	case len(ready) == 0:
-		p = Progress{Phase: Starting, Moving: true, WaitsForNode: lacksNode && !moving}
+		p = Update{Phase: answers.Starting, Moving: true, WaitsForNode: lacksNode && !moving}
 	}
 	return p
 }
 
-// KeepUpdatesOpen makes Hold keep updates from completing until the site has been judged with all of them. A completed update is never
+// KeepOpen makes the outcome keep updates from completing until the site has been judged with all of them. A completed update is never
 // undone by itself, and Docker's client takes it for a success. updates is by service id. The outcome must have no fault.
-func (o Outcome) KeepUpdatesOpen(updates map[string]Progress) {
+func KeepOpen(o answers.Outcome, updates map[string]Update) {
 	isOpen := len(o.Waits) > 0
 	for _, p := range updates {
-		hasTasksToCome := p.Moving && p.Phase != Ready && !p.WaitsForNode
+		hasTasksToCome := p.Moving && p.Phase != answers.Ready && !p.WaitsForNode
 		isOpen = isOpen || hasTasksToCome
 	}
 
 	for id, p := range updates {
-		if p.Phase != Left && (isOpen || p.Moving || p.Phase == Ready) {
-			o.addHold(id, hold{update: updatestate.HoldCompletion})
+		if p.Phase != answers.Left && (isOpen || p.Moving || p.Phase == answers.Ready) {
+			o.KeepUpdating(id)
 		}
 	}
 }
