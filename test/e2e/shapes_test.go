@@ -168,18 +168,15 @@ func leavesTheManager(a *shapedApp, command updateCommand, change appSettings) {
 	}
 }
 
-// failureCode is 2 for the command that rolls back. The others leave the update paused.
-func failureCode(command updateCommand) int {
-	if command == skeinDeploy {
+// failureCode is 2 for a rollback. Docker's client has only 1, and a job that is updated by hand is not rolled back.
+func failureCode(a *shapedApp, command updateCommand) int {
+	if command == skeinDeploy || command == skeinUpdate && !a.shape.isJob() {
 		return 2
 	}
 	return 1
 }
 
 func failsAtFirstTask(a *shapedApp, command updateCommand, change appSettings) {
-	// After a rollback, the exit code of Docker's client depends on when it has looked.
-	a.shape.pauses = command == dockerDeploy && !a.shape.isJob()
-
 	old := a.establish(command)
 	if a.shape.isJob() && command.isDockers() { // That client waits for ever for a job that has failed.
 		a.change(0, command, change, "--detach")
@@ -188,7 +185,7 @@ func failsAtFirstTask(a *shapedApp, command updateCommand, change appSettings) {
 		})
 		return
 	}
-	a.change(failureCode(command), command, change)
+	a.change(failureCode(a, command), command, change)
 
 	hasRoomForBoth := !a.shape.hostPort && !a.shape.onePerNode
 	failsInPreparation := change.bind != "" && hasRoomForBoth
@@ -199,9 +196,6 @@ func failsAtFirstTask(a *shapedApp, command updateCommand, change appSettings) {
 	default:
 		if kept := countShared(a.staying(), old); kept < len(old)-1 {
 			a.t.Errorf("%d of %d old tasks are left", kept, len(old))
-		}
-		if command != skeinDeploy {
-			a.run(0, "skein service rollback --quiet "+a.service)
 		}
 		a.awaitServing(len(old), "v1")
 	}
