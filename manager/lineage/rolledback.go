@@ -13,7 +13,7 @@ import (
 // This file keeps "service update … || skein rollback" from going one release too far. If the managers have rolled the last change back
 // already, the first rollback by hand changes nothing. All of it is read from the service's history, so a new leader knows it too.
 
-// AutomaticRollback is a rollback that the managers have made by themselves.
+// AutomaticRollback is a rollback that the managers have made by themselves, of an update or of a deploy.
 type AutomaticRollback struct {
 	// FailedAt is when the revision that it has left was written.
 	FailedAt time.Time
@@ -46,8 +46,7 @@ func UnconfirmedRollback(tx store.ReadTx, svc *store.Service) *AutomaticRollback
 }
 
 func isAutomaticRollback(r *api.Revision) bool {
-	cause := revisionnote.CauseOf(r)
-	return r.Author == AuthorSkein && cause.Kind == revisionnote.Rollback && cause.DeployID == ""
+	return r.Author == AuthorSkein && revisionnote.CauseOf(r).Kind == revisionnote.Rollback
 }
 
 // bringsVersion reports whether a rollback stops between two revisions. It steps over scaling, rotations, restarts, maintenance and variables.

@@ -249,7 +249,7 @@ func TestNoRollbackReturnsToAVersionThatAnEditHasOutlived(t *testing.T) {
 		c.editService("web", with(`"Labels":{"note":"mine"}`))
 		c.await(d, project.RolledBack)
 
-		c.playStep([]string{"service-rollback"})
+		c.play("service-rollback; service-rollback") // The first one changes nothing.
 		c.wantImageOf("web", "v0")
 	})
 }

@@ -57,6 +57,7 @@ func TestRollbackChoices(t *testing.T) {
 		{"deploy a failure=rollback; update sick", 0, nil},
 		{"deploy a; deploy b failure=rollback; update sick", 2, []uint64{1}},
 		{"deploy a; deploy b; rollback", 0, []uint64{2, 1}},
+		{"deploy a; deploy sick; rm", 1, []uint64{1}},
 		{"deploy a; rm", 1, []uint64{1}},
 	} {
 		t.Run(test.script, func(t *testing.T) {

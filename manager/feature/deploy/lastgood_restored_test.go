@@ -33,6 +33,10 @@ func TestARollbackAfterAnAutomaticOne(t *testing.T) {
 		{"the service after a later deploy", "update sick; deploy c; service-rollback", "b"},
 		{"the stack after a later deploy", "update sick; deploy c; rollback; rollback", "a"},
 		{"the service after its stack has gone on", "update c; update sick; rollback; rollback; service-rollback", "a"},
+		{"the service after a deploy", "deploy sick; service-rollback", "b"},
+		{"the stack after a deploy", "deploy sick; rollback", "b"},
+		{"the stack after a deploy, twice", "deploy sick; rollback; rollback", "a"},
+		{"the stack after a deploy that has only added a service", "deploy b failure=rollback db=sick; rollback", "b"},
 		{"the restored version stays good", "update sick; rollback; deploy c; rollback", "b"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

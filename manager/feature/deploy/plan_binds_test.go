@@ -100,7 +100,7 @@ func TestFilesTravel(t *testing.T) {
 		has("2")
 		c.deploy(version("crash", "3"), project.RolledBack)
 		has("2")
-		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded, "Updating file ./conf/a")
+		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{To: 1}), project.Succeeded, "Updating file ./conf/a")
 		has("1")
 
 		for i := range ledger.KeptRevisions + 3 {

@@ -44,7 +44,7 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		{"deploy a; update b; docker-rollback; docker-rollback", "b x1 key1"},
 		{"deploy a; update b; scale 3; rotate; restart; service-rollback", "a x3 key2"},
 		{"deploy a; update b; update c; service-rollback; service-rollback", "a x1 key1"},
-		{"deploy a; deploy b; deploy sick; service-rollback", "a x1 key1"},
+		{"deploy a; deploy b; deploy sick; service-rollback; service-rollback", "a x1 key1"},
 		{"deploy a; deploy b; deploy c; rollback; service-rollback", "a x1 key1"},
 		{"deploy a; update b; scale 3; as-released; service-rollback", "a x3 key1"},
 		{"deploy a replicas=2 failure=pause; update sick; rotate; service-rollback", "a x2 key2"},

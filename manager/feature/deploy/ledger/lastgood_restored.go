@@ -28,10 +28,12 @@ func FindRestoration(tx store.ReadTx, points []ReturnPoint, current Revision) *R
 	if at < 0 || !points[at].IsGood() {
 		return nil // A rollback has a failed or unfinished change to undo.
 	}
-	inForce := points[at]
+	if len(current.Services) == 0 {
+		return nil // A rollback has a removed stack to bring back.
+	}
 
-	rollbacks := rollbacksSince(tx, inForce, current)
-	if len(rollbacks) == 0 || isRestOfRelease(inForce, rollbacks) {
+	inForce := points[at]
+	if !isLastChangeUndone(tx, points[0], inForce, current) {
 		return nil
 	}
 
@@ -39,6 +41,17 @@ func FindRestoration(tx store.ReadTx, points []ReturnPoint, current Revision) *R
 	first := inForce
 	first.Record = &Record{Deploy: project.Deploy{Source: project.FromRollback, Verdict: project.Verdict{State: project.Succeeded}}}
 	return &Restoration{Revision: inForce.Revision, Further: PreviousGood(slices.Concat([]ReturnPoint{first}, points), current)}
+}
+
+// isLastChangeUndone reports whether an automatic rollback has undone all that followed the revision in force.
+func isLastChangeUndone(tx store.ReadTx, newest, inForce ReturnPoint, current Revision) bool {
+	// The services need not tell of a deploy: one whose hook has failed has written none of them.
+	if !newest.TookEffect() && newest.Source != project.FromUpdate {
+		return newest.Source != project.FromRollback // Whoever repeats a rollback that has failed wants to try it again.
+	}
+
+	rollbacks := rollbacksSince(tx, inForce, current)
+	return len(rollbacks) > 0 && !isRestOfRelease(inForce, rollbacks)
 }
 
 // rollbacksSince returns, by the name of the service, the automatic rollbacks of changes that have followed a revision. They are read from
