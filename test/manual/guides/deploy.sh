@@ -17,6 +17,9 @@ prints 'Hello again' curl -fsS http://shop.example.com
 mv Dockerfile.good Dockerfile
 
 @run skein rollback
+said 'to revision 1,'
+prints 'Hello again' curl -fsS http://shop.example.com
+@run skein rollback
 prints '^Hello$' curl -fsS http://shop.example.com
 echo Hello >index.html
 @run stack history
