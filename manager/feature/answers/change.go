@@ -16,8 +16,8 @@ import (
 type Change struct {
 	Stack    string
 	Services map[string]Phase // those that it changes, by name
-	// ByHand says that it comes from "service update", so advice names flags and no file.
-	ByHand bool
+	// Command decides which way through a fault names.
+	Command Command
 	// Exempt names the services that it gives compare-answers: "off", whether or not they are written yet.
 	Exempt []string
 	// RollsBackFor reports whether the fault of a changed service would roll it all back. If it is nil, none would.
@@ -25,6 +25,16 @@ type Change struct {
 	// OnlyRetags reports whether a changed service keeps its image's content and its settings. If it is nil, none is known to.
 	OnlyRetags func(service string) bool
 }
+
+// Command is the kind of command that has made a change.
+type Command int
+
+// The commands.
+const (
+	Deploy            Command = iota // or a rotation
+	DockerStackDeploy                // which drops x-skein
+	ServiceUpdate
+)
 
 // Phase is how far a change is with the tasks of one service.
 type Phase int

@@ -29,7 +29,10 @@ const (
 
 // ifIntended names the way through for a release that is meant to return errors, or is the first half of a breaking change.
 func (r *review) ifIntended() string {
-	if r.change.ByHand {
+	switch r.change.Command {
+	case DockerStackDeploy:
+		return `If these answers are intended, add skein.compare-answers: "off" to the service's deploy.labels and deploy the file`
+	case ServiceUpdate:
 		// Without --force, a label would leave a paused update paused.
 		return `If these answers are intended, repeat the update with "--force --label-add skein.compare-answers=off". That label stays until you remove it`
 	}
@@ -106,7 +109,7 @@ func (r *review) faultOfLastingErrors(seen Count) *Fault {
 	what := fmt.Sprintf("%d of the last %d requests to %s failed%s", seen.Failed, seen.Requests, r.svc.Name, r.failedPaths())
 	what += r.allClients.ExplainShedding()
 	toUndo := r.change.Stack
-	if r.change.ByHand {
+	if r.change.Command == ServiceUpdate {
 		toUndo = suspects[0]
 	}
 

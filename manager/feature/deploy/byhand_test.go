@@ -260,6 +260,10 @@ func TestDockersClientGetsTheVerdict(t *testing.T) {
 				if isGood := key == wantKey; converged != isGood || (err == nil) != isGood {
 					p.Errorf("converged: %t, error: %v", converged, err)
 				}
+				wayThrough := map[string]string{"service update": "--label-add", "stack deploy": "deploy.labels"}[name]
+				if err != nil && !strings.Contains(err.Error(), wayThrough) {
+					p.Errorf("want %s in the advice: %v", wayThrough, err)
+				}
 				s.wantKey(wantKey)
 
 				// The next command of a script does not meet that rollback.

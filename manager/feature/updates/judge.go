@@ -187,7 +187,9 @@ func describe(tx store.ReadTx, site string, rollout *answers.Rollout, now time.T
 		p := progress.Of(tx, svc, rollout.Started, now)
 		if p.Phase != answers.Left {
 			updates[id] = p
-			change.ByHand = change.ByHand || rollout.IsByHand(id)
+		}
+		if p.Phase != answers.Left && rollout.IsByHand(id) {
+			change.Command = answers.ServiceUpdate
 		}
 
 		// These give the site no other answers than before, and must not hold up the verdict on the others.

@@ -65,6 +65,10 @@ func (p *pass) inheritedSite() *answers.Record {
 // change tells how far the deploy is, going by tasks alone.
 func (p *pass) change() answers.Change {
 	change := answers.Change{Stack: p.Stack, Services: map[string]answers.Phase{}, RollsBackFor: p.wouldRollBack, OnlyRetags: p.onlyRetags}
+	if p.Source == project.FromDocker {
+		change.Command = answers.DockerStackDeploy
+	}
+
 	for _, st := range p.Steps {
 		if want := p.target.Services[st.Name].Spec; want != nil && !rollout.ComparesAnswers(want.Labels) {
 			change.Exempt = append(change.Exempt, st.Name)
