@@ -34,7 +34,7 @@ const (
 // healthLooks are the times after a verdict at which somebody asks. They fall before and after the leader's readings of the counts.
 var healthLooks = []time.Duration{0, 17 * time.Second, 55 * time.Second}
 
-// lastVerdict is that of a deploy, for as long as nothing has happened that could change the health of the stack.
+// lastVerdict is that of a change, for as long as nothing has happened that could change the health of the stack.
 type lastVerdict struct {
 	project.Deploy
 	well  bool // the processes were, when it was given
@@ -165,8 +165,9 @@ func (r *rollouts) apiWith(status []health.App) diagnose.Source {
 	}
 }
 
+// heldServices returns those that keep old tasks for a verdict, by a hold or as a fallback.
 func heldServices(tx store.ReadTx) []string {
-	return updatestate.Services(tx, updatestate.Rules.IsHeld)
+	return updatestate.Services(tx, func(rules updatestate.Rules) bool { return rules.IsHeld() || rules.KeepsFallback })
 }
 
 // judgeHolds runs after each entry of the log. A hold that stayed would keep every later update of its service from completing.

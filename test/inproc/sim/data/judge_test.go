@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/rollout"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 )
@@ -64,7 +65,10 @@ type change struct {
 	stoppedEarly map[uint64]bool // the slots whose old task was stopped before a new one was proven
 	wasDown      bool            // no task of the service ran on a node that was up
 	undoneAt     time.Time       // when the service lost it again
+	metRotation  bool            // a secret of the service was rotated before the verdict
 }
+
+func (c *change) isByHand() bool { return c.deployID == "" }
 
 // balance is the difference between the fullest and the emptiest node or zone, when a service was last at rest.
 type balance struct {
@@ -256,12 +260,11 @@ func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
 	isLoneWithoutRoom := stopped.service == web && isLone(tx, stopped) && r.reservationsLeaveNoRoom(tx)
 	stopsFirst := r.order == "stop-first" || r.order == "default" && isLoneWithoutRoom
 	givesWay := r.order == "default" && r.variant == "tight" && stopped.service == web && othersServe
-	deploying := r.open != nil && r.open.deployID != "" && r.open.fromRest && r.open.image == imageOf(svc) && stopped.image != r.open.image
 	status := tx.Node(stopped.machine.id).Status
 	down := status.GetState() == "down"
 	knownDown := down && time.Since(time.Unix(0, status.GetSince())) > inTransit
 	switch {
-	case !stopsFirst && deploying && !down && !oldRemains && !newPassed:
+	case !stopsFirst && r.isFallback(svc, stopped) && !down && !oldRemains && !newPassed:
 		return "it is the last of its version, and no new task has passed its monitor time"
 	case replaced:
 		return ""
@@ -275,10 +278,20 @@ func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
 	return ""
 }
 
+// isFallback reports whether a process is of the version to which the open change would return. An update by hand keeps none for a
+// service without routes.
+func (r *rollouts) isFallback(svc *store.Service, p *process) bool {
+	c := r.open
+	if c == nil || !c.fromRest || c.isByHand() && c.service != web {
+		return false
+	}
+	return c.image == imageOf(svc) && p.image != c.image
+}
+
 // judge checks rules 2 to 5.
 func (r *rollouts) judge() {
 	var deploy project.Deploy
-	if r.open != nil && r.open.deployID != "" {
+	if r.open != nil && !r.open.isByHand() {
 		if err := r.call("GET /skein/deploys/{id}", r.open.deployID, nil, &deploy); err != nil {
 			panic(err)
 		}
@@ -313,7 +326,7 @@ func (r *rollouts) followChange(tx store.ReadTx, c *change, deploy project.Deplo
 		c.undoneAt = time.Now()
 	}
 	r.judgeRollbackPace(c)
-	if c.deployID == "" {
+	if c.isByHand() {
 		deploy.Ended = time.Now()
 		deploy.Cause = &project.Cause{Message: svc.UpdateStatus.GetMessage()}
 		deploy.State = map[swarm.UpdateState]project.State{
@@ -330,11 +343,13 @@ func (r *rollouts) followChange(tx store.ReadTx, c *change, deploy project.Deplo
 		return
 	}
 	r.open = nil
-	if c.deployID != "" {
-		r.verdict = lastVerdict{Deploy: deploy, well: r.isWell(tx), looks: healthLooks}
-	}
+	r.verdict = lastVerdict{Deploy: deploy, well: r.isWell(tx), looks: healthLooks}
 	r.note("the change to %s: %s %s", c.image, deploy.State, encode(deploy.Cause))
 	r.counts[behaviour(c.image)+" "+string(deploy.State)]++
+	if c.isByHand() {
+		r.counts[behaviour(c.image)+" "+string(deploy.State)+" by hand"]++
+	}
+
 	if deploy.State == project.Succeeded {
 		r.judgeSuccess(c, deploy.Ended)
 	} else {
@@ -360,8 +375,7 @@ func (r *rollouts) judgeSuccess(c *change, at time.Time) {
 	if !slices.ContainsFunc(r.processes, func(p *process) bool { return p.image == c.image && p.passedBy(at) }) {
 		r.violate(hasEvidence, "%s succeeded, and none of its tasks had outlived the monitor time", c.image)
 	}
-	compares := c.fromRest && (c.deployID != "" || r.variant == "canary")
-	if compares && behaviour(c.image) == answersErrors && min(r.answered[c.image], r.answered[c.before[web]]) >= clearSample {
+	if c.fromRest && behaviour(c.image) == answersErrors && min(r.answered[c.image], r.answered[c.before[web]]) >= clearSample {
 		r.violate(hasEvidence, "%s succeeded, and had failed all of its %d requests", c.image, r.answered[c.image])
 	}
 	if c.fromRest && behaviour(c.image) == good {
@@ -374,8 +388,8 @@ func (r *rollouts) judgeFailure(tx store.ReadTx, c *change, verdict project.Verd
 	file[c.service] = c.image
 	isBlameless := behaviour(file[web]) == good && behaviour(file[worker]) == good && !c.starved
 
-	// Nobody can tell errors that merely coincide with a deploy from its own. They may fail it, but are no reason to roll it back.
-	if isBlameless && c.deployID != "" && r.errors.makesSiteWorse(c.began, time.Now()) {
+	// Nobody can tell errors that merely coincide with a change from its own. They may fail it, but are no reason to roll it back.
+	if isBlameless && r.errors.makesSiteWorse(c.began, time.Now()) {
 		if got := imagesOf(tx); verdict.State != project.Failed || !maps.Equal(got, file) {
 			r.violate(ownFaults, "%s has caused no errors, and is %s with %v: %s", c.image, verdict.State, got, encode(verdict.Cause))
 		}
@@ -385,7 +399,10 @@ func (r *rollouts) judgeFailure(tx store.ReadTx, c *change, verdict project.Verd
 	if isBlameless {
 		r.violate(ownFaults, "%s is %s: %s", c.image, verdict.State, encode(verdict.Cause))
 	}
-	pauses := c.deployID == "" && r.order == "default"
+
+	// Where the file names no failure action, an update by hand pauses on request, and rather than bring a replaced secret back.
+	_, asksToPause := stackService(tx, c.service).Spec.Labels[rollout.LabelPauses]
+	pauses := c.isByHand() && r.order == "default" && (asksToPause || c.metRotation)
 	staysDown := c.wasDown && behaviour(c.image) == answersErrors
 	if got := imagesOf(tx); c.fromRest && !pauses && !staysDown && !maps.Equal(got, c.before) {
 		r.violate(lastGood, "%s is %s, and the stack has %v instead of %v", c.image, verdict.State, got, c.before)

@@ -98,6 +98,7 @@ func TestRollouts(t *testing.T) {
 		"deploy", "update", "scale", "stack-rollback", "service-rollback", "rotated", "autoscaled", "drain", "reboot", "cut", "leader",
 		"stops judged", "good succeeded", "crashes rolled back", "policies kept", "succeeded beside an unfit node",
 		"stopped before the proof", "pause", "paused at rest", "service-restart", "held", "asked while healthy", "stop", "stopped at rest",
+		"good succeeded by hand",
 	} {
 		if histories >= 60 && counts[name] == 0 {
 			t.Errorf("no history has %q", name)

@@ -84,7 +84,7 @@ func generateScript(seed uint64) script {
 	return s.withPartialFaults().withPolicies().withRestarts().withPauses().withStops()
 }
 
-// withRestarts has somebody run "skein restart" during each deploy, in every fifth history. The other seeds keep their scripts.
+// withRestarts has somebody run "skein restart" during each deploy or update, in every fifth history. The other seeds keep their scripts.
 func (s script) withRestarts() script {
 	if s.seed%5 != 4 {
 		return s
@@ -93,7 +93,7 @@ func (s script) withRestarts() script {
 	var steps []step
 	for _, next := range s.steps {
 		steps = append(steps, next)
-		if next.verb == "deploy" {
+		if next.verb == "deploy" || next.verb == "update" {
 			after := time.Duration(random.IntN(100)) * 100 * time.Millisecond
 			steps = append(steps, step{after: after, verb: "service-restart", target: oneOf(random, next.target, web)})
 		}

@@ -163,8 +163,8 @@ func (r *rollouts) waitUpTo(limit time.Duration, condition func(store.ReadTx) bo
 
 // finish awaits the last verdict while the faults last. Then it ends them, and every good version must come to run.
 func (r *rollouts) finish() {
-	if !r.waitFor(func(store.ReadTx) bool { return r.open == nil || r.open.starved || r.open.deployID == "" }) {
-		r.locked(func() { r.violate(ownFaults, "the deploy of %s gets no verdict", r.open.image) })
+	if !r.waitFor(func(store.ReadTx) bool { return !r.awaitsVerdict() }) {
+		r.locked(func() { r.violate(ownFaults, "the change to %s gets no verdict", r.open.image) })
 	}
 	r.endAllFaults()
 	for _, service := range shopServices {
@@ -176,8 +176,17 @@ func (r *rollouts) finish() {
 		return len(heldServices(tx)) == 0 || !r.atRest(tx, web) || !r.atRest(tx, worker)
 	}
 	if !r.waitFor(released) {
-		r.locked(func() { r.violate(holdsEnd, "the stack is at rest, and a hold stays") })
+		r.locked(func() { r.violate(holdsEnd, "the stack is at rest, and a hold or fallback stays") })
 	}
+}
+
+// awaitsVerdict reports whether the open change must come to an end. An update by hand has no timeout, so it may wait for room for ever.
+func (r *rollouts) awaitsVerdict() bool {
+	c := r.open
+	if c == nil || c.starved {
+		return false
+	}
+	return !c.isByHand() || behaviour(c.image) != tooLarge
 }
 
 func (r *rollouts) endAllFaults() {
@@ -307,7 +316,7 @@ func (r *rollouts) fileSpec(service, image string) swarm.ServiceSpec {
 		update.Order = swarm.UpdateOrderStopFirst
 	}
 	if r.order == "default" {
-		update.FailureAction = "" // a deploy rolls back, and "service update" pauses
+		update.FailureAction = "" // Skein's choice is a rollback
 	}
 	spec := swarm.ServiceSpec{
 		Annotations:    swarm.Annotations{Name: "shop_" + service, Labels: map[string]string{api.StackLabel: "shop"}},
@@ -369,6 +378,7 @@ func (r *rollouts) rollOut(s step) (err error) {
 		file[c.service] = c.image
 		c.deployID, err = r.apply(file, !c.fromRest)
 	} else {
+		r.inspect(func(tx store.ReadTx) { c.wasDown = isOnDownNodes(tx, c.service) })
 		c.written = true
 		err = r.updateService(c.service, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) { setImage(spec, c.image) })
 	}
@@ -406,10 +416,10 @@ func (r *rollouts) undoService(service string) error {
 	return err
 }
 
-// restartService is "skein restart" during a deploy. All that was expected of the deploy still is.
+// restartService is "skein restart" during a change. All that was expected of the change still is.
 func (r *rollouts) restartService(service string) error {
 	r.judge()
-	if r.open == nil || r.open.deployID == "" {
+	if r.open == nil {
 		return errNothing
 	}
 	return r.forceUpdate(service)
@@ -437,6 +447,12 @@ func (r *rollouts) rotate() error {
 	r.serial++
 	r.secret = ""
 	r.rotating = fmt.Sprint("key", r.serial)
+	r.locked(func() {
+		if r.open != nil && r.open.service == web {
+			r.open.metRotation = true
+		}
+	})
+
 	return r.call("POST /skein/secrets/{id}/update", "key", rotation.Update{Data: []byte(r.rotating)}, nil)
 }
 

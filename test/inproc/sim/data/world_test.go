@@ -231,7 +231,7 @@ func (w *world) elect() {
 	}
 	cfg.Store = w.defect.store(t.store)
 	t.control = control.New(cfg)
-	if w.rollouts != nil {
+	if w.rollouts != nil && w.defect != lacksJudge {
 		t.control.SetJudge(judge)
 	}
 	w.locked(func() {
