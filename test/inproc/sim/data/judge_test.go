@@ -12,7 +12,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/api/rollout"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 )
@@ -401,8 +400,7 @@ func (r *rollouts) judgeFailure(tx store.ReadTx, c *change, verdict project.Verd
 	}
 
 	// Where the file names no failure action, an update by hand pauses on request, and rather than bring a replaced secret back.
-	_, asksToPause := stackService(tx, c.service).Spec.Labels[rollout.LabelPauses]
-	pauses := c.isByHand() && r.order == "default" && (asksToPause || c.metRotation)
+	pauses := c.isByHand() && r.order == "default" && (r.fileHas(pausesByHand) || c.metRotation)
 	staysDown := c.wasDown && behaviour(c.image) == answersErrors
 	if got := imagesOf(tx); c.fromRest && !pauses && !staysDown && !maps.Equal(got, c.before) {
 		r.violate(lastGood, "%s is %s, and the stack has %v instead of %v", c.image, verdict.State, got, c.before)

@@ -11,7 +11,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/health"
-	"skein/manager/api/rollout"
 	"skein/manager/diagnose"
 	"skein/manager/store"
 	"skein/runtime/reason"
@@ -78,7 +77,6 @@ type memoryPause struct {
 	name        string
 	order       string
 	change      step
-	asksToPause bool // by hand, since the update would otherwise be rolled back
 	wantOld     int  // old tasks that serve throughout the pause
 	deployAgain bool // in place of the forced update
 	wantImage   string
@@ -91,7 +89,7 @@ func TestPauseWithoutMemory(t *testing.T) {
 	rollback := step{verb: "service-rollback", target: web}
 
 	for _, c := range []memoryPause{
-		{name: "update that is to pause", order: "default", change: update, asksToPause: true, wantOld: 3, wantImage: "good:2", wantSecret: "key0"},
+		{name: "update", order: "default", change: update, wantOld: 3, wantImage: "good:2", wantSecret: "key0"},
 		{name: "rollback", order: "stop-first", change: rollback, wantOld: 2, wantImage: "good:0", wantSecret: "key0"},
 		{name: "rotation", order: "default", change: step{verb: "rotate"}, wantOld: 3, wantImage: "good:1", wantSecret: "key2"},
 		{name: "rollback of a deploy", order: "stop-first", change: deploy, wantOld: 2, wantImage: "good:1", wantSecret: "key0"},
@@ -99,6 +97,7 @@ func TestPauseWithoutMemory(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRollouts(script{seed: 1, nodes: 1, replicas: 3, order: c.order, variant: "plain", steps: []step{
+				{verb: "file", target: pausesByHand},
 				deploy,
 				{after: time.Minute, verb: "memory", target: "n0", value: "60"},
 			}})
@@ -129,11 +128,6 @@ func (c memoryPause) pause(r *rollouts) {
 	})
 	var old []*process
 	r.locked(func() { old = r.serving(web) })
-
-	if c.asksToPause {
-		err := r.updateService(web, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) { spec.Labels[rollout.LabelPauses] = "true" })
-		r.expectOfPause(err == nil, "the label is refused: %v", err)
-	}
 
 	err := r.perform(c.change)
 	r.expectOfPause(err == nil, "the change is refused: %v", err)

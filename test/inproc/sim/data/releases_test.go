@@ -15,6 +15,7 @@ import (
 
 	"skein/agent/task"
 	"skein/manager/api"
+	"skein/manager/api/rollout"
 	"skein/runtime/reason"
 )
 
@@ -39,6 +40,7 @@ const (
 // What the file may say throughout a history.
 const (
 	rollsBackItself = "rollback"
+	pausesByHand    = "pause" // It has the label that makes a failed update by hand pause. Deploys still roll back.
 	hasDownGrace    = "down-grace"
 )
 
@@ -166,6 +168,11 @@ func (h *shaped) firstSpec() swarm.ServiceSpec {
 	}
 	if h.fileHas(hasDownGrace) {
 		spec.Labels["skein.node.down-grace"] = "20s"
+	}
+
+	// Many rules are about paused updates, which a rollback by default would make rare.
+	if h.fileHas(pausesByHand) || h.order != "default" {
+		spec.Labels[rollout.LabelPauses] = "true"
 	}
 
 	h.giveShape(&spec)

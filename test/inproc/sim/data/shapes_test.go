@@ -187,7 +187,7 @@ func TestPlantedDefectsOfShapes(t *testing.T) {
 		first   uint64 // where it was last found, to save time
 	}{
 		{forgetsAttempt, retryIsFree, 64},
-		{completesEarly, runsEverywhere, 13},
+		{completesEarly, runsEverywhere, 34},
 		{seesNoCrashes, brokenFirst, 25},
 		{onlyNewest, lastGoodStandsIn, 33},
 		{checksLate, mountsFirst, 39},

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
 	"skein/manager/store"
 )
@@ -231,6 +232,7 @@ func (r *rollouts) makeAvailable(m *machine, to swarm.NodeAvailability) error {
 func (r *rollouts) perform(s step) error {
 	number, _ := strconv.Atoi(s.value) // 0 for the verbs that take none
 	switch s.verb {
+	case "file":
 	case "deploy", "update":
 		return r.rollOut(s)
 	case "stack-rollback":
@@ -325,6 +327,10 @@ func (r *rollouts) fileSpec(service, image string) swarm.ServiceSpec {
 		UpdateConfig:   update,
 		RollbackConfig: &swarm.UpdateConfig{Parallelism: 1, Monitor: monitorTime, Order: update.Order},
 	}
+	if r.fileHas(pausesByHand) {
+		spec.Labels[rollout.LabelPauses] = "true"
+	}
+
 	setImage(&spec, image)
 	r.addPolicies(&spec, service)
 	if service != web {
