@@ -149,7 +149,7 @@ func TestPlantedDefectsOfRollouts(t *testing.T) {
 		t.Run(string(planted), func(t *testing.T) {
 			const most = 2000
 			// The search for a rare defect begins where it was last found, to save time.
-			first := map[defect]uint64{skips: 302, blamesApp: 12, restoresLabels: 118}[planted]
+			first := map[defect]uint64{skips: 302, blamesApp: 63, restoresLabels: 118}[planted]
 			for seed := first; seed < first+most; seed++ {
 				s := generateScript(seed)
 				if s.breaks(t, planted, rule) && !s.breaks(t, "", rule) {
