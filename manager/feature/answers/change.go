@@ -18,6 +18,8 @@ type Change struct {
 	Services map[string]Phase // those that it changes, by name
 	// Command decides which way through a fault names.
 	Command Command
+	// Beside has the updates by hand that run beside a deploy. Their own judge answers for their routes.
+	Beside Rollout
 	// Exempt names the services that it gives compare-answers: "off", whether or not they are written yet.
 	Exempt []string
 	// RollsBackFor reports whether the fault of a changed service would roll it all back. If it is nil, none would.
@@ -88,7 +90,7 @@ func hasCanary(spec *swarm.ServiceSpec) bool {
 // Judges reports whether the verdict on the change depends on the answers of a routed service.
 func (c Change) Judges(tx store.ReadTx, svc *store.Service) bool {
 	phase := c.Services[svc.Name]
-	if phase == Left || c.exempts(tx, svc.Name) {
+	if phase == Left || c.exempts(tx, svc.Name) || c.Beside.Owns(svc) {
 		return false
 	}
 	if canary, _ := rollout.Parse(svc.Spec.Labels); canary != nil && phase != Unchanged {

@@ -182,7 +182,10 @@ func begin(tx store.WriteTx, rec *ledger.Record, webhooks []string, confined boo
 		last.End(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + cmp.Or(rec.ClaimedBy, rec.Author)})
 		last.Save(tx)
 	}
-	answers.EndRollout(tx, rec.Stack)
+	answers.YieldRollout(tx, rec.Stack, func(service string) bool {
+		st := rec.Step(service)
+		return st != nil && st.Stake().IsResponsible()
+	})
 	stopstate.Release(tx, rec.Stack) // A start may be waiting for what this deploy repairs.
 	tx.Add(ledger.Stacks.Expect(rec.Stack, doc.Version))
 	tx.Add(ledger.Stacks.Put(rec.Stack, *st))

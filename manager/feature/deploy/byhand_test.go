@@ -171,6 +171,37 @@ func TestUpdatesByHandSideBySide(t *testing.T) {
 		s.wantServed("old")
 	})
 
+	deployWorker := func(s keyedSite, key string) project.Deploy {
+		keyIs(key)(&s.project.Services[0])
+		s.project.Services[1].Spec.TaskTemplate.ContainerSpec.Image = "v2"
+		return s.apply(s.project)
+	}
+
+	atEachRate(t, "during a deploy of another service", func(p *proxies) {
+		s := site(p)
+		d := deployWorker(s, "old")
+		time.Sleep(2 * time.Second)
+		s.editService("web", keyIs("wrong"))
+
+		s.await(d, project.Succeeded)
+		s.wantVerdict(project.RolledBack)
+		s.wantServed("old")
+		s.wantNothingHeld()
+	})
+
+	for key, want := range map[string]project.State{"wrong": project.Failed, "new": project.Succeeded} {
+		atEachRate(t, "a deploy follows that has the same key, "+key, func(p *proxies) {
+			s := site(p)
+			s.editService("web", keyIs(key))
+			time.Sleep(2 * time.Second)
+
+			s.await(deployWorker(s, key), want)
+			s.wantServed("old") // the content of the secret, unless the variable is wrong
+			s.wantKey(strings.Replace(key, "wrong", "old", 1))
+			s.wantNothingHeld()
+		})
+	}
+
 	atEachRate(t, "during a deploy of the same service", func(p *proxies) {
 		s := site(p)
 		s.project.Services[0].Spec.TaskTemplate.ContainerSpec.Env = []string{"KEY=new"}

@@ -82,10 +82,6 @@ func (s *openSite) begin(tx store.WriteTx, updates []newUpdate, undo string) {
 		if u.byHand && !next.IsByHand(id) {
 			next.ByHand = append(next.ByHand, id)
 		}
-
-		if ledger.IsBeingDeployed(tx, s.name) {
-			continue // That deploy writes the holds until it ends.
-		}
 		tx.Add(updatestate.SetHold(id, updatestate.HoldCapacity))
 
 		// The old task of a backend cannot be compared with the new one, and only delays the verdict. A rotation keeps it against

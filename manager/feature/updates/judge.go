@@ -5,7 +5,6 @@ package updates
 import (
 	"bytes"
 	"context"
-	"slices"
 	"time"
 
 	"skein/manager/feature"
@@ -95,11 +94,6 @@ func (r *run) look(tx store.WriteTx) error {
 		return nil
 	}
 
-	if ledger.IsBeingDeployed(tx, r.stack) {
-		r.awaitDeploy(tx, doc)
-		return nil
-	}
-
 	step := r.judgeAnswers
 	r.failed = rollout.Site.Fault != nil
 	if r.failed {
@@ -107,6 +101,7 @@ func (r *run) look(tx store.WriteTx) error {
 	}
 
 	writes := &ledger.Collector{ReadTx: tx} // so that a look without changes writes nothing
+	leaveReplacedUpdates(writes, r.stack, rollout)
 	if done := step(writes, rollout, time.Now().UTC()); done {
 		answers.EndRollout(tx, r.stack)
 		return nil
@@ -120,19 +115,7 @@ func (r *run) look(tx store.WriteTx) error {
 	return nil
 }
 
-// awaitDeploy is for updates by hand that began during a deploy, since a site has one judge at a time. A deploy that answers for such a
-// service ends at once. Any other may take hours, so updates that are through before it are left to its judge.
-func (r *run) awaitDeploy(tx store.WriteTx, doc store.Document[answers.Rollout]) {
-	for _, id := range doc.Value.ServiceIDs() {
-		if svc := tx.Service(id); svc != nil && !lineage.Proven(tx, svc) && !progress.HasFailed(svc) {
-			return
-		}
-	}
-	tx.Add(answers.Rollouts.Expect(r.stack, doc.Version), answers.Rollouts.Delete(r.stack))
-}
-
 func (r *run) judgeAnswers(tx store.WriteTx, rollout *answers.Rollout, now time.Time) (done bool) {
-	leaveReplacedUpdates(tx, r.stack, rollout)
 	change, updates := describe(tx, r.stack, rollout, now)
 
 	var judged []string
@@ -168,7 +151,7 @@ func (r *run) judgeAnswers(tx store.WriteTx, rollout *answers.Rollout, now time.
 		}
 	}
 	if allDone && isShielding {
-		leave(tx, rollout, judged...)
+		rollout.Leave(tx, judged...)
 	}
 	return allDone && !isShielding
 }
@@ -220,17 +203,7 @@ func leaveReplacedUpdates(tx store.WriteTx, site string, rollout *answers.Rollou
 
 		isReplaced := svc == nil || lineage.UpdateRevision(svc) != rollout.Revisions[id]
 		if isReplaced || othersHaveChanged && !rollout.IsByHand(id) {
-			leave(tx, rollout, id)
+			rollout.Leave(tx, id)
 		}
 	}
-}
-
-// leave lets updates go on by their tasks alone.
-func leave(tx store.WriteTx, rollout *answers.Rollout, serviceIDs ...string) {
-	answers.Release(tx, serviceIDs)
-	for _, id := range serviceIDs {
-		answers.DropFallback(tx, id)
-		delete(rollout.Revisions, id)
-	}
-	rollout.ByHand = slices.DeleteFunc(rollout.ByHand, func(id string) bool { return rollout.Revisions[id] == 0 })
 }

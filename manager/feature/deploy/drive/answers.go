@@ -65,6 +65,7 @@ func (p *pass) inheritedSite() *answers.Record {
 // change tells how far the deploy is, going by tasks alone.
 func (p *pass) change() answers.Change {
 	change := answers.Change{Stack: p.Stack, Services: map[string]answers.Phase{}, RollsBackFor: p.wouldRollBack, OnlyRetags: p.onlyRetags}
+	change.Beside = answers.Rollouts.Get(p.tx, p.Stack).Value
 	if p.Source == project.FromDocker {
 		change.Command = answers.DockerStackDeploy
 	}
@@ -149,12 +150,13 @@ func (p *pass) awaitsAnswers() bool { return len(p.heard.Waits) > 0 }
 
 // holdOldTasks tells the orchestrator and the proxies what the judge of the site needs.
 func (p *pass) holdOldTasks() {
+	held := answers.OutsideRollout(p.tx, p.Stack, p.target.ServiceIDs())
 	switch p.State {
 	case project.Running:
 		p.keepSentUpdatesOpen()
-		p.heard.Hold(p.tx, p.target.ServiceIDs())
+		p.heard.Hold(p.tx, held)
 	case project.RollingBack:
-		answers.HoldForRollback(p.tx, p.target.ServiceIDs())
+		answers.HoldForRollback(p.tx, held)
 	}
 }
 

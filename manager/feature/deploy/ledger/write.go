@@ -105,8 +105,10 @@ func PutService(tx store.WriteTx, have *store.Service, want Service, revised rev
 
 // DropPlan lets placement choose freely again, and updates go by their specs.
 func (r *Record) DropPlan(tx store.WriteTx) {
+	beside := answers.Rollouts.Get(tx, r.Stack).Value
 	for _, svc := range Revisions.Get(tx, r.ID).Value.Services {
-		if svc.Rules.KeepsFallback || updatestate.Read(tx, svc.ID).KeepsFallback {
+		keepsFallback := svc.Rules.KeepsFallback || updatestate.Read(tx, svc.ID).KeepsFallback
+		if keepsFallback && !beside.Owns(tx.Service(svc.ID)) {
 			tx.Add(updatestate.SetKeepsFallback(svc.ID, false))
 		}
 		if svc.Pace.LeftToSkein {
@@ -118,8 +120,8 @@ func (r *Record) DropPlan(tx store.WriteTx) {
 	}
 }
 
-// HeldServices returns the ids of the services whose updates the deploy may hold. While docker stack deploy is sending, it has no target.
-func (r *Record) HeldServices(tx store.ReadTx) []string {
+// targetServices returns their ids. While docker stack deploy is sending, it has no target yet.
+func (r *Record) targetServices(tx store.ReadTx) []string {
 	if r.Sending.IsZero() {
 		return Revisions.Get(tx, r.ID).Value.ServiceIDs()
 	}
@@ -144,7 +146,7 @@ func (r *Record) End(tx store.WriteTx, state project.State, cause *project.Cause
 	}
 	r.DependedOn = nil
 	r.DropPlan(tx)
-	answers.Release(tx, r.HeldServices(tx))
+	answers.Release(tx, answers.OutsideRollout(tx, r.Stack, r.targetServices(tx)))
 	r.EndForce(tx)
 	r.SettleTransit(tx)
 	tx.Add(Active.Delete(r.ID))

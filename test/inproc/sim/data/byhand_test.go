@@ -24,6 +24,7 @@ func TestVerdictsOfUpdatesByHand(t *testing.T) {
 		{"errors and a restart", leftToSkein + "+10s update web errors\n+3s service-restart web", "errors rolled back"},
 		{"errors and a rotation", leftToSkein + "+10s update web errors\n+3s rotate", "errors failed"},
 		{"errors during its deploy", leftToSkein + "+10s deploy web good\n+2s update web errors", "errors rolled back"},
+		{"errors during another deploy", leftToSkein + "+10s deploy worker good\n+2s update web errors", "errors rolled back"},
 		{"errors, and it is to pause", leftToSkein + "+0s file pause\n+10s update web errors", "errors failed"},
 		{"a crash", leftToSkein + "+10s update worker crashes", "crashes rolled back"},
 		{"an old task clears the update", twoReplicas + "+40s update web good\n+0s failing web 25", "good succeeded"},
