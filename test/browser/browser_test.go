@@ -66,8 +66,16 @@ func walk(t *testing.T, script string, env ...string) {
 	cluster := fmt.Sprintf("b%05x", crc32.ChecksumIEEE([]byte(here+script))>>12) // checkouts can test at once
 	l := lab.New(t, cluster, 1, 2)
 	nodes, _ := json.Marshal(l.Nodes) // plain data
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
-	defer cancel()
+
+	// Each step fails by itself when it has waited too long. A whole walk takes five times as long beside other clusters, so it is ended
+	// only in time to show its output.
+	ctx := t.Context()
+	if deadline, hasDeadline := t.Deadline(); hasDeadline {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Minute))
+		defer cancel()
+	}
+
 	// Chromium drops its requests when an interface comes or goes, as those of other tests do. In a namespace of its own it has loopback alone.
 	cmd := exec.CommandContext(ctx, "sh", "-c", `"$BUSYBOX" ip link set lo up && exec node `+script)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setpgid: true}

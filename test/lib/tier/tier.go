@@ -54,9 +54,9 @@ var Suites = []Suite{
 	{Folder: "test/e2e", Test: "TestUpgradeAfterRecovery", Tier: Release, Needs: "b6e72e8f"},
 	{Folder: "test/e2e", Tier: CI, Needs: "plugins"},
 	{Folder: "test/data", Tier: CI, Needs: "postgresql last-release plugins"},
-	{Folder: "test/browser", Tier: CI, Needs: "browser"},
 	{Folder: "test/apps", Tier: CI, Needs: "apps plugins"},
 	{Folder: "test/deploy", Tier: CI, Needs: "plugins"},
+	{Folder: "test/browser", Tier: CI, Needs: "browser"}, // It starves beside the many clusters of the first two.
 	{Folder: "test/manual", Tier: CI, Needs: "postgresql plugins apps python registry", LongNeeds: "balancers replicated uploads standins"},
 	{Folder: "test/anywhere", Tier: CI},
 	{Folder: "test/attack", Tier: CI},
