@@ -3964,6 +3964,17 @@ components:
     project.Record:
       description: Record is what the cluster keeps of an app beside its deploys. Only those who may deploy the stack get it.
       properties:
+        AskedEnv:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: AskedEnv has, by service, the environment that the deploy of Source has asked for. It has the jobs, which no rollback writes, and all services if that deploy has not succeeded. It is set only if the request asks for credentials.
+          type:
+            - object
+            - "null"
         EnvFilesByProject:
           additionalProperties:
             items:
@@ -4117,6 +4128,25 @@ components:
             - object
             - "null"
       type: object
+    project.RememberedSource:
+      description: RememberedSource has the values that a source had while they were deployed.
+      properties:
+        Digests:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          type:
+            - object
+            - "null"
+        ID:
+          type: string
+        User:
+          description: User is empty in a Record for the sources of the caller.
+          type: string
+      type: object
     project.Review:
       description: 'Review is what a client tells the gate beside its project: what the user allows, and the facts that managers cannot see.'
       properties:
@@ -4161,6 +4191,9 @@ components:
           type:
             - array
             - "null"
+        Supply:
+          $ref: '#/components/schemas/project.Supply'
+          description: Supply is nil from a client that does not say where its values come from.
         WritesRestartAlways:
           description: 'WritesRestartAlways says that some service has "restart: always" or "unless-stopped". New services without that key may then end.'
           type: boolean
@@ -4351,6 +4384,9 @@ components:
           type:
             - array
             - "null"
+        Memory:
+          $ref: '#/components/schemas/project.ValueMemory'
+          description: Memory is set by the leader, from the Supply of this deploy and of earlier ones.
         Origins:
           additionalProperties:
             type: string
@@ -4507,6 +4543,55 @@ components:
             - array
             - "null"
       type: object
+    project.SuppliedValues:
+      description: SuppliedValues names values of the project that one source has too. A value that two sources have is listed for both.
+      properties:
+        Committed:
+          description: Committed names those whose values are in the checkout's commit.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        File:
+          description: File is the env_file that has the keys, and Service one that gets them from there.
+          type: string
+        Kind:
+          type: string
+        Names:
+          description: Names are those of the variables, keys or secrets.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Rotated:
+          description: Rotated names those that replace the value of "skein env set".
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Service:
+          description: File is the env_file that has the keys, and Service one that gets them from there.
+          type: string
+        Source:
+          description: Source identifies the source among those of the request's author.
+          type: string
+      type: object
+    project.Supply:
+      description: Supply is the part of a Review that says where values come from. It has no values and no digests, since it is sent in a query.
+      properties:
+        After:
+          description: After is the Source.Deploy whose values the client has compared its own with. It is empty for a new stack.
+          type: string
+        Values:
+          items:
+            $ref: '#/components/schemas/project.SuppliedValues'
+          type:
+            - array
+            - "null"
+      type: object
     project.TaskChange:
       description: TaskChange is what happens to Count tasks of a service.
       properties:
@@ -4562,6 +4647,28 @@ components:
           description: Text is as in the file, such as postgres://app:${PASSWORD}@db. Only a command has several words.
           items:
             type: string
+          type:
+            - array
+            - "null"
+      type: object
+    project.ValueMemory:
+      description: ValueMemory is what a stack remembers of its deployed values. Its maps have the names of variables.Named as keys, and digests as values, the newest first. It is hidden like Source.Values.
+      properties:
+        Committed:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: Committed has the values that were seen in a commit.
+          type:
+            - object
+            - "null"
+        Sources:
+          description: Sources begins with the one that has deployed last.
+          items:
+            $ref: '#/components/schemas/project.RememberedSource'
           type:
             - array
             - "null"

@@ -26,7 +26,6 @@ type files struct {
 	in      stack.Input
 	noBuild bool
 	preview previewFlags
-	allow   []string
 
 	warnings loaderWarnings
 }
@@ -43,7 +42,7 @@ func fileFlags(cmd *cobra.Command) *files {
 	f, fs := readerFlags(cmd), cmd.Flags()
 	fs.StringArrayVarP(&f.in.Files, "file", "f", nil, `Compose file, or "-" for standard input (default: as at the stack's last deploy, or compose.yaml and compose.override.yaml)`)
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
-	fs.StringArrayVar(&f.allow, "allow", nil, allowUsage)
+	fs.StringArrayVar(&f.Allow, "allow", nil, allowUsage)
 	fs.BoolVar(&f.noBuild, "no-build", false, "Do not build images")
 	fs.StringVar(&f.ImagesFrom, "images-from", "", "Build nothing, and run the images that this stack's last good revision has built")
 	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
@@ -124,7 +123,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	f.Brief = !r.verbose
 	f.Verbose = r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
-	f.RefuseRisks = r.refuseRisks(f.allow, ofName...)
+	f.RefuseRisks = r.refuseRisks(f.Allow, ofName...)
 	f.LoaderWarnings = f.warnings.release
 	f.NameSources = r.nameSources
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
@@ -139,7 +138,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	}
 	r.unchecked = d.UncheckedImages()
 	r.deployment = d
-	r.review = d.Review(r.cmd.Context(), p, slices.Concat(f.allow, r.allowedEarly))
+	r.review = d.Review(r.cmd.Context(), p, slices.Concat(f.Allow, r.allowedEarly))
 	r.review.Risks = append(r.review.Risks, ofName...)
 
 	if mode != stack.BuildForPlan {

@@ -29,7 +29,7 @@ func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 	f, r, fs := readerFlags(cmd), newRun(c, cmd).withOptionFlags(), cmd.Flags()
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
 	fs.StringArrayVar(&f.RestoreSecrets, "restore-secret", nil, restoreUsage)
-	fs.StringArrayVar(&f.allow, "allow", nil, allowUsage)
+	fs.StringArrayVar(&f.Allow, "allow", nil, allowUsage)
 	build := fs.Bool("build", false, "Build the images of all services with the key build")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.in.Files, _ = fs.GetStringSlice("compose-file")
@@ -49,11 +49,11 @@ func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		return r.stackDeploy(source, f.Options, f.allow)
+		return r.stackDeploy(source, f.Options)
 	}
 }
 
-func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string) error {
+func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	ctx := r.cmd.Context()
 	docker, err := r.patientDocker()
 	if err != nil {
@@ -71,7 +71,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 	if err := source.Recall(&o); err != nil {
 		return err
 	}
-	o.RefuseRisks = r.refuseRisks(allow)
+	o.RefuseRisks = r.refuseRisks(o.Allow)
 	d, err := stack.Prepare(ctx, docker, source, o)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 	}
 	r.unchecked = d.UncheckedImages()
 	r.deployment = d
-	r.review = d.Review(ctx, p, slices.Concat(allow, r.allowedEarly))
+	r.review = d.Review(ctx, p, slices.Concat(o.Allow, r.allowedEarly))
 	if err := r.checkFitsIfStrict(o, p); err != nil {
 		return err
 	}

@@ -38,12 +38,13 @@ type gitCheckout struct {
 type gitIndex struct {
 	names      []string
 	submodules []string // among names
+	// unwatched are those whose edits no status shows, after "git update-index --assume-unchanged" or "--skip-worktree".
+	unwatched []string
 }
 
 // folderStatus is how some paths of a checkout differ from its commit. A folder that is ignored as a whole is one entry.
 type folderStatus struct {
-	hasChanges         bool // to tracked files
-	untracked, ignored []string
+	changed, untracked, ignored []string
 }
 
 // gitError says that there is a .git, and git has not answered.
@@ -116,6 +117,32 @@ func (g *checkouts) isTracked(ctx context.Context, file string) (bool, error) {
 
 	_, isTracked := slices.BinarySearch(index.names, index.nameOf(c.top, file))
 	return isTracked, nil
+}
+
+// committedText returns a file as a fresh clone would have it, so after the filter of git-crypt. It is empty if the commit lacks the file.
+// dir is the project's folder, whose status is known.
+func (g *checkouts) committedText(ctx context.Context, dir, file string) (string, error) {
+	dir, file = withoutLinks(dir), withoutLinks(absolutePath(file))
+	if isTracked, err := g.isTracked(ctx, file); !isTracked {
+		return "", err
+	}
+
+	c := g.of(ctx, filepath.Dir(file))
+	index, _ := c.index() // It has just answered.
+	name := index.nameOf(c.top, file)
+	if c == g.of(ctx, dir) && isInFolder(dir, file) && !slices.Contains(index.unwatched, name) {
+		status, err := c.status(ctx, dir)()
+		if err != nil {
+			return "", err
+		}
+		if !slices.Contains(status.changed, filepath.Join(c.top, name)) {
+			text, err := os.ReadFile(file)
+			return string(text), err
+		}
+	}
+
+	text, _ := c.run(ctx, "cat-file", "--filters", "HEAD:"+name) // It fails for a file that was added since the commit.
+	return text, nil
 }
 
 // ignoredAmong returns those of the project's files that Git ignores. A tracked file is never ignored.
@@ -287,18 +314,25 @@ func (c *gitCheckout) readHead(ctx context.Context) project.Commit {
 // readIndex lists the whole checkout. Git reads its whole index for any part of it, and looks at no file.
 func (c *gitCheckout) readIndex(ctx context.Context) (index gitIndex, _ error) {
 	const submoduleMode = "160000 "
+	const watchedTag = "H"
 
-	out, err := c.run(ctx, "ls-files", "-z", "--stage")
+	out, err := c.run(ctx, "ls-files", "-z", "-v", "--stage")
 	if err != nil {
 		return index, err
 	}
 	for entry := range strings.SplitSeq(out, "\x00") {
 		_, name, found := strings.Cut(entry, "\t")
-		if found {
-			index.names = append(index.names, name)
+		if !found {
+			continue
 		}
-		if strings.HasPrefix(entry, submoduleMode) {
+
+		index.names = append(index.names, name)
+		tag, stage, _ := strings.Cut(entry, " ")
+		if strings.HasPrefix(stage, submoduleMode) {
 			index.submodules = append(index.submodules, name)
+		}
+		if tag != watchedTag {
+			index.unwatched = append(index.unwatched, name)
 		}
 	}
 
@@ -320,7 +354,7 @@ func (c *gitCheckout) readStatus(ctx context.Context, paths []string) (status fo
 		} else if name, found := strings.CutPrefix(entry, "!! "); found {
 			status.ignored = append(status.ignored, filepath.Join(c.top, name))
 		} else if entry != "" {
-			status.hasChanges = true
+			status.changed = append(status.changed, filepath.Join(c.top, entry[len("XY "):]))
 		}
 	}
 	return status, nil

@@ -68,7 +68,7 @@ func (f folderStatus) isDirty(localOnly []string) bool {
 	isCode := func(file string) bool {
 		return !slices.Contains(localOnly, file) && !isLocalByName(filepath.Base(file))
 	}
-	return f.hasChanges || slices.ContainsFunc(f.untracked, isCode)
+	return len(f.changed) > 0 || slices.ContainsFunc(f.untracked, isCode)
 }
 
 // isLocalByName knows the env files of the project's other stacks, and the plan that the manual has CI write.

@@ -6,9 +6,13 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/api/variables"
 )
 
 // addData reads a secret or config. Call it after the services are added: one that none of them uses may be missing.
@@ -26,6 +30,7 @@ func (s *Stack) addData(to map[string]Data, section, key string, o types.FileObj
 	case o.File != "":
 		d.Data, err = readData(o.File)
 		if section == "secrets" {
+			d.file = o.File
 			s.secretFiles = append(s.secretFiles, o.File)
 		}
 	case o.Content == "" && o.Environment != "":
@@ -85,4 +90,15 @@ func fileTarget(r types.FileReferenceConfig) *swarm.SecretReferenceFileTarget {
 		t.Mode = os.FileMode(*r.Mode)
 	}
 	return t
+}
+
+// hasSecretWith reports whether a service mounts a secret with this content.
+func (s *Stack) hasSecretWith(spec *swarm.ServiceSpec, content string) bool {
+	for _, secret := range s.Secrets {
+		isMounted := variables.Feeds(project.Use{Kind: project.UseSecret, Object: secret.Name}, spec)
+		if isMounted && strings.TrimSpace(string(secret.Data)) == content {
+			return true
+		}
+	}
+	return false
 }

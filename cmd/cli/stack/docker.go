@@ -111,6 +111,9 @@ func (s *Stack) addDockerService(config *docker.Config, service docker.ServiceCo
 		return
 	}
 	s.Services[service.Name] = &spec
+	if len(service.EnvFile) > 0 {
+		s.dockerEnvFiles[service.Name] = service.EnvFile
+	}
 	s.noteSharedNetwork(service.Name, service.NetworkMode)
 	if service.Restart == types.RestartPolicyNo && service.Deploy.RestartPolicy == nil {
 		s.ignore(useCompose, "services", service.Name, "restart")

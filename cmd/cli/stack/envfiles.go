@@ -15,6 +15,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
@@ -240,3 +241,5 @@ func (s *Source) describeEnvFiles(stack *Stack, source *project.Source) {
 		}
 	}
 }
+
+func environmentOf(spec *swarm.ServiceSpec) types.Mapping { return variables.EnvironmentOf(spec) }

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
+	"skein/manager/api/variables"
 	builder "skein/runtime/build/client"
 )
 
@@ -63,8 +64,11 @@ func TestWhichDeploysNeedGit(t *testing.T) {
 		withToken = webWith(`environment: {TOKEN: "${TOKEN}"}`)
 		seeded    = deployedWeb("/ci/site", "/s", project.SeedTarget("/s", "page"))
 	)
-	tokenFrom := func(origin project.ValueOrigin, value string) project.Source {
-		return project.Source{Values: map[string]string{"TOKEN": value}, Origins: map[string]project.ValueOrigin{"TOKEN": origin}}
+	// An edit of .env needs no consent, unless it returns to the committed value.
+	tokenFromCI := func(value string) project.Source {
+		memory := variables.Memory{Stack: "shop"}.After([]variables.Offer{{Named: variables.OfVariable("TOKEN"), Text: value, Sources: []string{sourceCI}}})
+		uses := []project.Use{{Kind: project.UseBuild, Text: []string{"${TOKEN}"}}}
+		return project.Source{Values: map[string]string{"TOKEN": value}, Uses: uses, Memory: memory}
 	}
 	const build = "services: {web: {build: {dockerfile_inline: \"FROM os\\nCOPY %s\"}}}"
 
@@ -98,12 +102,9 @@ func TestWhichDeploysNeedGit(t *testing.T) {
 			deploy: gitDeploy{last: project.Source{Files: []project.SourceFile{{Name: "compose.override.yaml"}}}},
 		},
 
-		{name: ".env replaces the shell", compose: withToken, deploy: gitDeploy{last: tokenFrom(project.ValueFromShell, "live-2")}, concerns: []string{"TOKEN"}},
-		{
-			name: "the shell replaces .env", compose: withToken, concerns: []string{"TOKEN"},
-			deploy: gitDeploy{shell: "TOKEN=live-2", last: tokenFrom(project.ValueFromFile, "live-1")},
-		},
-		{name: "the credential stays", compose: withToken, deploy: gitDeploy{last: tokenFrom(project.ValueFromShell, "live-1")}},
+		{name: "a key changes in .env", compose: withToken, deploy: gitDeploy{shell: "CI=1", last: tokenFromCI("live-2")}, concerns: []string{"TOKEN"}},
+		{name: "it changes in the shell", compose: withToken, deploy: gitDeploy{shell: "CI=1 TOKEN=live-3", last: tokenFromCI("live-2")}},
+		{name: "the key stays", compose: withToken, deploy: gitDeploy{shell: "CI=1", last: tokenFromCI("live-1")}},
 
 		{name: "new settings in .env", compose: webWith(`environment: [MODE]`)},
 		{name: "another stack reads them", compose: webWith(`environment: [MODE]`), deploy: gitDeploy{envIsShared: true}, concerns: []string{".env would be shared"}},

@@ -42,6 +42,8 @@ type Options struct {
 	// ImagesFrom is the stack whose images replace the builds, if any. Release returns what it offers.
 	ImagesFrom string
 	Release    func() (project.Release, error)
+	// Allow has the names of --allow.
+	Allow []string
 	// RestoreSecrets is that of project.Project.
 	RestoreSecrets []string
 	// Preview is the one whose stack Name is, if any.
@@ -96,6 +98,7 @@ type Deployment struct {
 
 	otherFiles  string // see OtherFiles
 	newEnvFiles project.NewEnvFiles
+	supply      *project.Supply
 
 	remarks, lastRemarks []string // see isNewRemark
 }
@@ -145,6 +148,9 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	d.lastRemarks = source.app.deployedRemarks()
 	notices := hidingWriter{d, source}
 	d.stack, err = d.read(ctx, source, d.Name, notices)
+	if err == nil {
+		err = d.decideValues(ctx, source)
+	}
 	d.printLoaderWarnings(notices, err != nil)
 	if err == nil {
 		d.stack.findCandidates = source.candidateFinder(d.stack)
@@ -183,7 +189,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	d.otherFiles = source.compareFileNames()
 	d.stack.addRisk(source.overrideRisks(ctx)...)
 	d.stack.addRisk(source.otherProjectRisks(d.Name)...)
-	d.judgeValues(ctx, source)
+	d.judgeStoredTags(source)
 	d.judgeDroppedKeys(source)
 	d.judgeMisreadKeys(source)
 	d.judgeKeptNetworks(ctx, source)

@@ -38,9 +38,14 @@ type reading struct {
 	envFiles   []serviceEnvFile
 	declared   map[[2]string]bool // by service and key: see declares
 	profiles   []string
+	// tagsOfBuilds has the variables in the image of a service that builds. ${TAG:?} asks for a new one there, or new code would take
+	// the last release's name.
+	tagsOfBuilds map[string]bool
 	// lacksEnvFile is set if the values that came from env files are kept. See Source.lacksEnvFile.
 	lacksEnvFile bool
 
+	// ownEnvironments has, by service, what the files give it before any stored variable overrides a key.
+	ownEnvironments map[string]types.Mapping
 	// overriddenKeys has, by variable and service, what the files give a key that a stored variable overrides.
 	overriddenKeys map[string]map[string]string
 
@@ -89,6 +94,7 @@ func (s *Source) environment(dotEnv bool) (types.Mapping, error) {
 	if err != nil {
 		return nil, err
 	}
+	maps.Copy(env, s.heldVariables)
 	maps.Copy(env, s.app.set)
 	return env.Merge(s.reading.kept), nil
 }
@@ -108,10 +114,12 @@ func (s *Source) beginReading(ctx context.Context, stack string, dotEnv bool) (e
 		return err
 	}
 	s.reading.uses = s.findUses(ctx, stack)
+	s.reading.tagsOfBuilds = tagsOfBuilds(s.reading.uses)
 	if err := s.checkAuthors(); err != nil {
 		return err
 	}
 	s.supplyReleaseValues()
+	maps.DeleteFunc(s.reading.folder, s.isHeld)
 
 	s.reading.lacksEnvFile = !s.isText() && s.lacksEnvFile()
 	s.keepValuesOfEnvFiles()
@@ -119,13 +127,22 @@ func (s *Source) beginReading(ctx context.Context, stack string, dotEnv bool) (e
 	if keepsAnyValue {
 		s.findDeployedValues(stack)
 	}
+	s.keepCredentials(stack)
 	if dotEnv && (keepsAnyValue || s.keepsFromEnvFile(profilesVariable)) {
 		s.keepProfiles()
 	}
 	if len(s.located) > len(s.files) {
 		s.findValuesOfIncludes(ctx, stack)
 	}
+
+	maps.DeleteFunc(s.reading.ofIncludes, s.isHeld)
+	maps.Copy(s.reading.kept, s.heldVariables)
 	return nil
+}
+
+func (s *Source) isHeld(name, _ string) bool {
+	_, isHeld := s.heldVariables[name]
+	return isHeld
 }
 
 // checkAuthors keeps a deployer from using the grants of whoever deploys next, or the files of that person's machine. A variable can
@@ -170,9 +187,24 @@ func (a *appRecord) knowsFiles() bool {
 // lastSpec returns the spec of a deployed service. After the stack's removal it has only the environment, and for others it is empty.
 func (a *appRecord) lastSpec(service string) *swarm.ServiceSpec {
 	if env, wasRemoved := a.RemovedEnv[service]; wasRemoved {
-		return &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Env: env}}}
+		return specWithEnv(env)
 	}
 	return new(a.services[service].Spec)
+}
+
+func specWithEnv(env []string) *swarm.ServiceSpec {
+	return &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Env: env}}}
+}
+
+// stores reports whether a variable has a value from "skein env".
+func (a *appRecord) stores(name string) bool {
+	_, isStored := a.set[name]
+	return isStored
+}
+
+// hasCurrentFiles reports whether the last deploy has sent its files.
+func (a *appRecord) hasCurrentFiles() bool {
+	return len(a.deployedFrom.Files) > 0 && !a.deployedFrom.Outdated
 }
 
 // recipients returns, by variable, the services that were named to get it.
@@ -198,6 +230,7 @@ func (s *Source) finishReading(stack *Stack) {
 	for name, spec := range app.Services {
 		before[name] = environmentOf(spec)
 	}
+	s.reading.ownEnvironments = before
 	overridden := map[string]map[string]string{}
 	for _, effect := range app.ApplyByName(s.values(), slices.Sorted(maps.Keys(s.app.set))) {
 		if effect.Changed && (effect.Text != nil || effect.File != "") {

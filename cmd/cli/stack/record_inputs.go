@@ -154,10 +154,7 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 		if spec == nil {
 			continue
 		}
-		path := filepath.FromSlash(file.name)
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(s.dir, path)
-		}
+		path := s.pathOfEnvFile(file.name)
 
 		environment := environmentOf(spec)
 		for _, key := range file.keys {

@@ -19,6 +19,7 @@ type team struct {
 	*testing.T
 	cluster *cluster
 	record  project.Record
+	folders map[string]string // by who has them
 }
 
 func newTeam(t *testing.T) *team { return &team{T: t, cluster: testCluster()} }
@@ -57,8 +58,9 @@ func TestACheckoutWithoutEnvChangesNothing(t *testing.T) {
 				tm.record.Source = nil
 			}
 			for i := range 2 {
-				// Without a record, nothing says where a value came from. The first deploy records the keys of an env_file.
-				isRoutine := hasRecord || i > 0 && strings.Contains(file, "env_file")
+				// Without a record, Skein has to guess at two values in one text, and once at the keys of an env_file.
+				isGuessed := strings.Contains(file, "UNCLEAR") || i == 0 && strings.Contains(file, "env_file")
+				isRoutine := hasRecord || !isGuessed
 				got, said := tm.deploy("a.yml", file)
 				tm.record.Source.Remarks = nil // Or the next deploy would not repeat a warning.
 				if got != want || strings.Contains(said, "deployed value") == isRoutine {

@@ -34,7 +34,10 @@ func (s *Source) recordValues(stack *Stack) {
 	source.Origins = s.origins(stack)
 	s.recordProfiles(source)
 	for name, value := range sorted(source.Values) {
-		if kept, isKept := s.reading.kept[name]; isKept && kept == value && !s.returnsToEnvFile(name) {
+		// The leader compares these with its record, which lacks a value that was set with "service update".
+		recorded, isRecorded := s.app.deployedFrom.Values[name]
+		isByHand := isRecorded && recorded != value
+		if kept, isKept := s.reading.kept[name]; isKept && kept == value && !isByHand && !s.returnsToEnvFile(name) {
 			source.Kept = append(source.Kept, name)
 		}
 		_, isSet := s.app.set[name]
@@ -116,7 +119,7 @@ func (s *Source) valueOfEnvFile(name string) (_ string, isKnown bool) {
 
 func (s *Source) isUsedAsCredential(name string, values map[string]string) bool {
 	return slices.ContainsFunc(s.reading.uses, func(use fileUse) bool {
-		return slices.Contains(variables.NamesIn(use.Use), name) && isCredentialAt(use.Use, name, values)
+		return slices.Contains(variables.NamesIn(use.Use), name) && variables.IsCredentialAt(use.Use, name, values)
 	})
 }
 

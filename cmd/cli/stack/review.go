@@ -128,6 +128,7 @@ func (d *Deployment) addsService(source *Source, key string) bool {
 func (d *Deployment) Review(ctx context.Context, p project.Project, allow []string) project.Review {
 	review := project.Review{Allow: slices.Clone(allow), Risks: slices.Clone(d.stack.risks), ImageVolumes: map[string][]string{}}
 	review.NewEnvFiles = d.newEnvFiles
+	review.Supply = d.supply
 	review.CheckoutCommit = d.checkoutCommit
 	review.LocalFiles = d.stack.localFiles
 	review.WritesRestartAlways = d.stack.writesRestartAlways

@@ -146,7 +146,7 @@ func riskCases() []riskCase {
 			code:     project.RiskLostCredential,
 			deployed: riskInput{compose: withToken, shell: "TOKEN=Xk9mQ2vLr7Tz41Wp"},
 			refused:  riskInput{compose: withToken, shell: "TOKEN="},
-			passed:   riskInput{compose: withToken, shell: "TOKEN=Bn3cH8sYd5Fg62Ju"},
+			passed:   riskInput{compose: withToken},
 		},
 		{
 			code:    project.RiskIgnoredKey,

@@ -140,7 +140,7 @@ func (s *Source) recordScalar(stack string, entry scalarEntry) {
 	if i >= 0 {
 		s.reading.uses[i].Use = use
 	} else {
-		s.reading.uses = append(s.reading.uses, fileUse{use, entry.path()})
+		s.reading.uses = append(s.reading.uses, fileUse{Use: use, path: entry.path()})
 	}
 }
 

@@ -58,6 +58,8 @@ type Source struct {
 	// release is set for a promotion. standIns names the variables to which it has given no real value.
 	release  *project.Release
 	standIns []string
+	// heldVariables has the deployed values that replace the folder's. It is empty until the files have been read once.
+	heldVariables map[string]string
 	// wasDiscovered is set if no flag has named the files.
 	wasDiscovered bool
 	// askedOfShell names the variables that the env files refer to, and would take from the shell.

@@ -38,7 +38,10 @@ type Stack struct {
 	aliasAdvice map[string]string // by the key of a service: see adviseAliases
 	files       []stackfile.File
 	secretFiles []string
-	source      *project.Source // for the cluster's record, if it keeps one
+	// dockerEnvFiles has the env_file of each service that Docker's reader has made, by its key.
+	dockerEnvFiles map[string][]string
+
+	source *project.Source // for the cluster's record, if it keeps one
 
 	git *checkouts // the Source's
 	// findCandidates finds the files that are credential files unless Git tracks them. It is set for a deploy.
@@ -95,6 +98,8 @@ type Network struct {
 type Data struct {
 	External bool
 	swarm.SecretSpec
+
+	file string // that a secret is read from
 }
 
 func (s *Source) newStack(name string) *Stack {
@@ -102,7 +107,8 @@ func (s *Source) newStack(name string) *Stack {
 		Name: name, files: s.located, git: &s.git,
 		Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
 		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, notBuilt: map[string]string{}, settings: map[string][]labelOrigin{},
-		binding: binding{dir: s.dir, decided: map[string]string{}},
+		dockerEnvFiles: map[string][]string{},
+		binding:        binding{dir: s.dir, decided: map[string]string{}},
 	}
 }
 

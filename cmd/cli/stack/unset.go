@@ -19,11 +19,12 @@ import (
 
 // This file keeps a checkout that lacks a variable from blanking the value that is deployed.
 
-// missing returns the variables of a use that the folder lacks, and whose deployed values stand in for them. A value from the shell does
-// that only for a plain ${NAME}: it must not outlast a default, and ${RELEASE:?} asks for a new one.
+// missing returns the variables of a use that the folder lacks, and whose deployed values stand in for them. A value from the shell
+// does not outlast a default.
 func (s *Source) missing(use project.Use) (names []string) {
 	for _, r := range variables.References(use.Text...) {
-		isKept := r.Operator == "" || s.isText() || s.keepsFromEnvFile(r.Name)
+		isRequired := strings.HasSuffix(r.Operator, "?") && !s.reading.tagsOfBuilds[r.Name]
+		isKept := r.Operator == "" || isRequired || s.isText() || s.keepsFromEnvFile(r.Name)
 		if isKept && !s.supplies(r.Name) && !slices.Contains(names, r.Name) {
 			names = append(names, r.Name)
 		}
@@ -40,7 +41,7 @@ func (s *Source) keepsFromEnvFile(name string) bool {
 }
 
 // returnsToEnvFile reports whether a deploy that lacks the env file takes that file's value in place of the Compose file's default,
-// after the shell has overridden it. Other references keep the shell's value or ask for a new one: see missing.
+// after the shell has overridden it. Other references keep the shell's value: see missing.
 func (s *Source) returnsToEnvFile(name string) bool {
 	if _, isShadowed := s.app.shadowed(name); !isShadowed || !s.reading.lacksEnvFile {
 		return false
@@ -243,9 +244,7 @@ func (s *Source) keepDeployedValues(stack *Stack) {
 		}
 		for _, r := range variables.References(use.Text...) {
 			_, hasValue := values[r.Name]
-			if s.reading.kept[r.Name] != "" && !s.keepsFromEnvFile(r.Name) && !s.returnsToEnvFile(r.Name) {
-				warn(use, r.Name, valueIsKept)
-			} else if !hasValue && s.app.wasForOneDeploy(r.Name) {
+			if !hasValue && s.app.wasForOneDeploy(r.Name) {
 				warn(use, r.Name, valueHasExpired)
 			} else if !hasValue && r.HasDefault() && s.app.deployedFrom.Values[r.Name] != "" && len(s.app.services) > 0 {
 				warn(use, r.Name, defaultIsTaken)

@@ -9,7 +9,6 @@ const lastsForOneDeploy = `a value from the shell that only hooks or jobs use la
 
 var (
 	keyIsKept       = unsetResult{"this key keeps its deployed value", "the keys that use them keep their deployed values"}
-	valueIsKept     = unsetResult{"it keeps its deployed value", "they keep their deployed values"}
 	valueHasExpired = unsetResult{"it is unset: " + lastsForOneDeploy, "they are unset: " + lastsForOneDeploy}
 	defaultIsTaken  = unsetResult{"the file's default replaces its deployed value", "the file's defaults replace their deployed values"}
 )

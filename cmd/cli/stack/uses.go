@@ -18,15 +18,37 @@ import (
 type fileUse struct {
 	project.Use
 	path []string
+	// namesBuild is set for the image of a service that has a build.
+	namesBuild bool
+}
+
+func tagsOfBuilds(uses []fileUse) map[string]bool {
+	names := map[string]bool{}
+	for _, use := range uses {
+		if !use.namesBuild {
+			continue
+		}
+		for _, name := range variables.NamesIn(use.Use) {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // findUses leaves the Object of secrets and configs empty, since their names may have variables too.
 func (s *Source) findUses(ctx context.Context, stack string) []fileUse {
 	finder := useFinder{stack: stack}
-	for section, value := range sorted(s.treeAsWritten(ctx, stack)) {
+	tree := s.treeAsWritten(ctx, stack)
+	for section, value := range sorted(tree) {
 		// What other extensions hold counts where an alias names it.
 		if section != "name" && (section == extension || !strings.HasPrefix(section, "x-")) {
 			finder.walk(value, section)
+		}
+	}
+
+	for i, use := range finder.uses {
+		if shapeOf(use.path) == "services.*.image" {
+			finder.uses[i].namesBuild = object(object(tree["services"])[use.path[1]])["build"] != nil
 		}
 	}
 	return finder.uses
@@ -77,7 +99,7 @@ func (f *useFinder) add(use project.Use, path []string) {
 	if variables.NeedsFiles(use) {
 		use.Key = strings.Join(path, ".")
 	}
-	f.uses = append(f.uses, fileUse{use, slices.Clone(path)})
+	f.uses = append(f.uses, fileUse{Use: use, path: slices.Clone(path)})
 }
 
 // shapeOf returns a path with * for the name of its service, secret or other object.

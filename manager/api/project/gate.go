@@ -48,6 +48,8 @@ type Review struct {
 	CheckoutCommit string `json:",omitempty"`
 	// WritesRestartAlways says that some service has "restart: always" or "unless-stopped". New services without that key may then end.
 	WritesRestartAlways bool `json:",omitempty"`
+	// Supply is nil from a client that does not say where its values come from.
+	Supply *Supply `json:",omitempty"`
 }
 
 // Query returns the review as the query of a request.

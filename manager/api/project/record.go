@@ -26,6 +26,9 @@ type Record struct {
 	UnfilledBinds []string `json:",omitempty"`
 	// RemovedEnv has, by service, the environment that a removed stack last had, unless it is Purged. It is set only if the request asks for credentials.
 	RemovedEnv map[string][]string `json:",omitempty"`
+	// AskedEnv has, by service, the environment that the deploy of Source has asked for. It has the jobs, which no rollback writes, and
+	// all services if that deploy has not succeeded. It is set only if the request asks for credentials.
+	AskedEnv map[string][]string `json:",omitempty"`
 	// Purged: the stack was removed with its volumes, so its next deploy neither keeps nor protects the values of the last one.
 	Purged bool `json:",omitempty"`
 	// TakesDetails is always true. Without it, a client of 0.16.0 leaves Source.Remarks, Inputs, Commit and more out of a project.
@@ -106,6 +109,9 @@ type Source struct {
 	Builds map[string]Build `json:",omitempty"`
 	// ImagesFrom is the revision of another stack that they were taken from, if any. The leader sets it.
 	ImagesFrom string `json:",omitempty"`
+
+	// Memory is set by the leader, from the Supply of this deploy and of earlier ones.
+	Memory ValueMemory `json:",omitzero"`
 
 	// The leader sets the rest: the deploy that sent the files, with its author and time.
 	Deploy, Author string    `json:",omitempty"`

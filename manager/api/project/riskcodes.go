@@ -31,6 +31,7 @@ const (
 	RiskOthersRelease     RiskCode = "others-release"
 	RiskBorrowedImage     RiskCode = "borrowed-image"
 	RiskKeptSwitch        RiskCode = "kept-switch"
+	RiskReplacedSecret    RiskCode = "replaced-secret"
 	RiskRetiredSecret     RiskCode = "retired-secret"
 	RiskOpenSuccessor     RiskCode = "open-successor"
 	RiskOpenPreview       RiskCode = "open-preview"

@@ -2,6 +2,7 @@ package variables
 
 import (
 	"errors"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -82,6 +83,24 @@ func anyPart(part) bool { return true }
 
 // Recover reads the values of variables without a default from what is deployed. It returns nothing if it would have to guess.
 func Recover(use project.Use, have []string, known map[string]string) map[string]string {
+	return recoverParts(use, have, known, func(p part) bool { return !p.HasDefault() })
+}
+
+// RecoverWithDefaults is Recover that also reads ${NAME:-default}, unless the default is what is deployed.
+func RecoverWithDefaults(use project.Use, have []string, known map[string]string) map[string]string {
+	values := recoverParts(use, have, known, func(p part) bool { return !strings.Contains(p.Operator, "+") })
+	maps.DeleteFunc(values, func(name, value string) bool { return IsDefault(use, name, value) })
+	return values
+}
+
+// IsDefault reports whether a use has a value as the default of a variable.
+func IsDefault(use project.Use, name, value string) bool {
+	return slices.ContainsFunc(patternOf(use).parts, func(p part) bool {
+		return p.Name == name && strings.Contains(p.Operator, "-") && p.text == value
+	})
+}
+
+func recoverParts(use project.Use, have []string, known map[string]string, isWanted func(part) bool) map[string]string {
 	t := patternOf(use)
 	found, certain := t.match(have, nil, anyPart)
 	if !certain {
@@ -92,7 +111,7 @@ func Recover(use project.Use, have []string, known map[string]string) map[string
 	}
 	values := map[string]string{}
 	for i, value := range found {
-		if certain && !t.parts[i].HasDefault() {
+		if certain && isWanted(t.parts[i]) {
 			values[t.parts[i].Name] = value
 		}
 	}

@@ -188,6 +188,18 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 			passes:  planRequest{file: c.withKept("b", "1", project.ValueFromFile)},
 		}
 	},
+	project.RiskReplacedSecret: func(c *cluster) ruleCases {
+		from := func(source, content string) planRequest {
+			file := withSecret(shop(app("web", "v1", usesKey)), content)
+			file.Source = &project.Source{}
+			supply := &project.Supply{Values: []project.SuppliedValues{{Source: source, Kind: project.KindSecretFile, Names: []string{"shop_key"}}}}
+			return planRequest{file: file, review: project.Review{Supply: supply}}
+		}
+		first := from("ann", "live-1")
+		c.await(ask[project.Deploy](c, post+"apply", "shop?"+first.review.Query(), first.file), project.Succeeded)
+
+		return ruleCases{atStake: "shop_key", refused: from("bob", "test-1"), passes: from("ann", "live-2")}
+	},
 	project.RiskRetiredSecret: func(c *cluster) ruleCases {
 		leaked := planRequest{file: withSecret(shop(app("web", "v1", usesKey)), "leaked")}
 		c.deploy(leaked.file, project.Succeeded)

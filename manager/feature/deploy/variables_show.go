@@ -24,6 +24,8 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		set := appvars.InForce(tx, r.Ref)
 		source := withoutUnset(appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions), set)
 		source.Builds = plan.WithoutInputs(source.Builds)
+		source.Memory = appvars.MemoryOf(source, r.Ref, r.Author).ForCaller()
+		out.AskedEnv = askedEnv(tx, r.Ref)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, ledger.Capture(tx, r.Ref), set))
@@ -44,6 +46,24 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		removeValues(&out)
 	}
 	return out, err
+}
+
+// askedEnv returns Record.AskedEnv. A deploy that is superseded before it has reached a service has still replaced that service's key.
+func askedEnv(tx store.ReadTx, stack string) map[string][]string {
+	deploy, isOutdated := appvars.FindSource(tx, stack, appvars.AfterAllRevisions)
+	if deploy == "" || isOutdated {
+		return nil
+	}
+
+	hasSucceeded := ledger.Records.Get(tx, deploy).Value.State == project.Succeeded
+	asked := map[string][]string{}
+	for name, svc := range ledger.Revisions.Get(tx, deploy).Value.Services {
+		container := svc.Spec.TaskTemplate.ContainerSpec
+		if container != nil && (!hasSucceeded || variables.RunsOnce(svc.Spec)) {
+			asked[name] = container.Env
+		}
+	}
+	return asked
 }
 
 // describeRemoval completes the record of a stack without services. Only its last revision has the values that env_file gave them.
@@ -67,6 +87,7 @@ func describeRemoval(tx store.ReadTx, record *project.Record) {
 
 func removeValues(record *project.Record) {
 	record.RemovedEnv = nil
+	record.AskedEnv = nil
 	for _, list := range [][]project.Variable{record.Variables, record.Previews} {
 		for i := range list {
 			list[i].Value = ""
@@ -76,6 +97,7 @@ func removeValues(record *project.Record) {
 		record.Source.Values = nil
 		record.Source.Ignored = nil
 		record.Source.Shadowed = nil
+		record.Source.Memory = project.ValueMemory{}
 	}
 }
 

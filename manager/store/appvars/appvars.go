@@ -47,6 +47,8 @@ type Variable struct {
 	Services []string `json:",omitempty"`
 	// Confined: the author was no admin.
 	Confined bool `json:",omitempty"`
+	// ByCI: the deploy of a CI job has replaced the value, since the job's own has changed.
+	ByCI bool `json:",omitempty"`
 	// Revision is the first one of the stack that came after the change, or with it.
 	Revision uint64 `json:",omitempty"`
 }

@@ -82,7 +82,7 @@ func MayHaveFailed(tx store.ReadTx, stack string, v Variable) bool {
 		if d.State == project.Succeeded {
 			return false
 		}
-		if d.Revision == v.Revision && d.Source == project.FromEnv {
+		if d.Revision == v.Revision && (d.Source == project.FromEnv || v.ByCI) {
 			return !d.State.Done() || failedInService(d)
 		}
 	}

@@ -3,6 +3,7 @@ package appvars
 import (
 	"maps"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/variables"
 	"skein/manager/store"
@@ -65,4 +66,15 @@ func ChangedSince(source project.Source, v Variable) bool {
 	}
 	_, revision := project.ParseID(source.Deploy)
 	return v.Revision > revision
+}
+
+// MemoryOf returns what a stack remembers of its values, for an author. It lives in the source in force, so a deploy that is rolled
+// back leaves no trace in it.
+func MemoryOf(source project.Source, stack string, author api.Author) variables.Memory {
+	// Whoever uses a node's socket is the same person on every node.
+	user := "uid " + author.UID
+	if author.User != "" {
+		user = "user " + author.User
+	}
+	return variables.Memory{ValueMemory: source.Memory, Stack: stack, User: user}
 }

@@ -374,9 +374,6 @@ func lastBaseline(tx store.ReadTx, stack string) uint64 {
 
 // returnVariables takes back the change that a failed deploy was to roll out. Otherwise each later deploy would fail of it too.
 func (p *pass) returnVariables() {
-	if p.Source != project.FromEnv {
-		return
-	}
 	doc := appvars.Stacks.Get(p.tx, p.Stack)
 	stored := doc.Value
 	if stored.UndoOf != p.ID {

@@ -94,7 +94,10 @@ func (p *planner) planData(ctx context.Context) error {
 	for i, list := range [][]swarm.SecretSpec{p.Secrets, p.Configs} {
 		kind := []string{store.KindSecret, store.KindConfig}[i]
 		for _, want := range list {
-			if err := p.planContent(ctx, kind, p.withoutRetired(kind, want)); err != nil {
+			if kind == store.KindSecret {
+				want = p.decideSecret(want)
+			}
+			if err := p.planContent(ctx, kind, want); err != nil {
 				return about(kind, want.Name, err)
 			}
 		}

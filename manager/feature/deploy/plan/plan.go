@@ -94,6 +94,7 @@ type planner struct {
 	isAvailable func(digest string) bool
 
 	variablesVersion uint64 // of the variables in force, as the plan saw them
+	supplied         supplied
 }
 
 // recorder is a store for package control that keeps changes instead of committing them.

@@ -42,9 +42,12 @@ func (p *planner) storeSource(tx store.WriteTx, rec *ledger.Record) error {
 		tx.Add(appvars.Stacks.Put(p.Stack, stored))
 	case p.Intent == project.IntentRollback:
 		if source := appvars.SourceAt(tx, p.Stack, p.ReturnsTo.Revision); source.Deploy != "" {
+			inForce := appvars.SourceAt(tx, p.Stack, appvars.AfterAllRevisions)
+			source.Memory = inForce.Memory
+
 			// A revision of an older client does not say which files were named, so the stack keeps those that it remembers.
 			if source.Inputs.Project == "" {
-				source.Inputs = appvars.SourceAt(tx, p.Stack, appvars.AfterAllRevisions).Inputs
+				source.Inputs = inForce.Inputs
 			}
 			tx.Add(ledger.Sources.Put(rec.ID, source))
 		}
@@ -54,7 +57,17 @@ func (p *planner) storeSource(tx store.WriteTx, rec *ledger.Record) error {
 		source.Outdated = false
 		source.Reported = nil
 		source.Builds = keepBuilds(tx, p.Stack, source, p.target)
+		source.Memory = p.supplied.memory.After(p.supplied.offers)
 		tx.Add(ledger.Sources.Put(rec.ID, source))
+
+		// Otherwise the next deploy from a laptop would bring the stored value back.
+		if len(p.supplied.rotated) > 0 {
+			stored := doc.Value
+			stored.Undo, stored.UndoOf = stored.Own, rec.ID
+			stored.Own = p.withRotated(stored.Own, rec.Revision, rec.Started)
+			stored.Own.Version++
+			tx.Add(appvars.Stacks.Put(p.Stack, stored))
+		}
 	}
 	return nil
 }

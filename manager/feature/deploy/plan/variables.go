@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/moby/moby/api/types/swarm"
+	"time"
 
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
@@ -53,6 +52,7 @@ func (p *planner) planVariables(context.Context) (err error) {
 		case p.Source != nil:
 			err = p.checkSource(tx, set)
 			if err == nil {
+				set = p.withRotated(set, 0, time.Time{})
 				p.imposeRecipients(tx, set)
 				p.keepHeldVariables(tx, set)
 			}
@@ -74,9 +74,10 @@ func (p *planner) checkSource(tx store.ReadTx, set appvars.Set) error {
 		value, known := deployed.Values[name]
 		return known && !deployed.Outdated && value != p.Source.Values[name]
 	}
-	if p.Source.Basis != set.Version || slices.ContainsFunc(p.Source.Kept, replacedSince) {
+	if p.Source.Basis != set.Version || slices.ContainsFunc(p.Source.Kept, replacedSince) || p.hasMissedRotation(tx, deployed) {
 		return errVariablesChanged(p.Stack)
 	}
+	p.readSupply(deployed)
 	p.noteOverridden(p.Source.Overridden, p.Source.Reported)
 	return nil
 }
@@ -194,24 +195,4 @@ func (p *planner) keepWhatFilesSaid(context.Context) error {
 		}
 	})
 	return nil
-}
-
-// withoutRetired leaves a secret as it is if the project has a content that was rotated away, unless the user has asked for that one.
-func (p *planner) withoutRetired(kind string, want swarm.SecretSpec) swarm.SecretSpec {
-	have := p.findData(kind, want.Name)
-	consent := slices.ContainsFunc(p.RestoreSecrets, func(name string) bool { return p.namesSecret(name, want) })
-	if kind != store.KindSecret || consent {
-		return want
-	}
-	p.view(func(tx store.ReadTx) {
-		// The newer content went with the secret, so there is none to keep.
-		if have == nil && versions.RetiredBeforeRemoval(tx, p.Stack, want.Name, want.Data) {
-			p.facts.RetiredSecrets = append(p.facts.RetiredSecrets, want.Name)
-		}
-		if p.before.Data[have.GetId()].Name != "" && versions.Retired(tx, have, want.Data) {
-			want.Data = nil
-			p.warn(fmt.Sprintf("secret %s keeps its content: this project has one that was replaced since. To bring that back, deploy with --restore-secret %[1]s", want.Name))
-		}
-	})
-	return want
 }

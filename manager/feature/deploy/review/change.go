@@ -49,6 +49,8 @@ type Facts struct {
 	PublicPorts []PublicPort
 	// RetiredSecrets names those that would get a content back which was rotated away.
 	RetiredSecrets []string
+	// ReplacedSecrets would get a content from a file that their author has not changed.
+	ReplacedSecrets []ReplacedSecret
 	// Release is nil unless the deploy is a promotion.
 	Release *Release
 

@@ -185,9 +185,15 @@ var Rules = []Rule{
 	},
 	{
 		Code: project.RiskLostCredential, For: withFiles, Check: ofClient(project.RiskLostCredential),
-		Refuses: "[would lose or replace a deployed credential](variables.md#changes-that-are-refused), or ignore the shell's value for an image",
+		Refuses: "[would lose or replace a deployed credential](variables.md#credentials), or ignore the shell's value for an image",
 		Name:    "the variable",
-		Unless:  "one of the conditions on that page holds",
+		Unless:  "you have changed it in the file or shell that it was deployed from",
+	},
+	{
+		Code: project.RiskReplacedSecret, For: withFiles, Check: (*Change).replacedSecretRisks,
+		Refuses: "[would replace a deployed secret](variables.md#credentials) with the content of another file",
+		Name:    "the secret",
+		Unless:  "you have changed the file that it was deployed from",
 	},
 	{
 		Code: project.RiskRetiredSecret, For: withFiles, Check: (*Change).retiredSecretRisks,

@@ -3,6 +3,8 @@ package stack
 import (
 	"cmp"
 	"errors"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +13,7 @@ import (
 
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
+	"skein/manager/api/variables"
 )
 
 // valueDeploy is one deploy of a story about values.
@@ -22,7 +25,9 @@ type valueDeploy struct {
 	prodEnv string // prod.env, which --env-file names
 	stored  string // by "skein env set"
 	isPiped bool   // as with "-f -"
-	inGit   bool   // Git tracks the files
+	inGit   bool   // the files are committed
+	who     string // has a folder of their own
+	allow   string
 	before  func(*team)
 }
 
@@ -35,15 +40,18 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 		tm.record.Variables = []project.Variable{{Name: name, Value: value, Origin: project.OriginSet}}
 	}
 
-	files := []string{"a.yml", cmp.Or(step.file, file), "password.txt", "live-1\n"}
-	for name, text := range map[string]string{".env": step.dotEnv, "app.env": step.appEnv, "prod.env": step.prodEnv} {
-		if text != "" {
-			files = append(files, name, text)
+	tm.enterFolderOf(step.who)
+	files := map[string]string{"a.yml": cmp.Or(step.file, file), "password.txt": "live-1\n", ".env": step.dotEnv, "app.env": step.appEnv, "prod.env": step.prodEnv}
+	for name, text := range files {
+		if text == "" {
+			_ = os.Remove(name) // It may not be there.
+		} else if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			tm.Fatal(err)
 		}
 	}
-	inDir(tm.T, files...)
 	if step.inGit {
 		track(".")
+		must(exec.Command("git", "-c", "user.name=a", "-c", "user.email=a@shop.test", "commit", "--allow-empty", "-m", "files").Output())
 	}
 	in := Input{Files: []string{"a.yml"}, Env: strings.Fields(step.shell), Reader: cmp.Or(reader, readerCompose)}
 	if step.isPiped {
@@ -55,7 +63,7 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 	}
 
 	out := &terminal{}
-	options := Options{Name: "app", Build: BuildNone, Record: func() (*project.Record, error) { return &tm.record, nil }}
+	options := Options{Name: "app", Build: BuildNone, Allow: strings.Fields(step.allow), Record: func() (*project.Record, error) { return &tm.record, nil }}
 	d := &Deployment{cluster: tm.cluster, Options: options, cli: out}
 	if err := d.prepare(tm.Context(), must(Open(in))); err != nil {
 		return "", "", nil, err
@@ -65,9 +73,43 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 	for _, spec := range sorted(d.stack.Services) {
 		tm.cluster.services = append(tm.cluster.services, swarm.Service{Spec: *spec})
 	}
+
+	sent := project.Project{Source: d.stack.source}
+	for _, service := range tm.cluster.services {
+		sent.Services = append(sent.Services, project.Service{Spec: service.Spec})
+	}
+	memory := variables.Memory{ValueMemory: orZero(tm.record.Source).Memory, Stack: "app"}
+	d.stack.source.Memory = memory.After(variables.OffersOf(*d.supply, &sent))
 	tm.record = project.Record{Source: d.stack.source, Variables: tm.record.Variables}
-	return asJSON(tm.cluster.services), out.String(), d.stack.risks, nil
+
+	said = out.String()
+	for _, notice := range d.Notices() {
+		said += notice.Text + "\n"
+	}
+	return asJSON(tm.cluster.services), said, d.stack.risks, nil
 }
+
+func (tm *team) enterFolderOf(who string) {
+	if tm.folders == nil {
+		tm.folders = map[string]string{}
+	}
+	if tm.folders[who] == "" {
+		tm.folders[who] = tm.TempDir()
+	}
+	tm.Chdir(tm.folders[who])
+}
+
+// rotateByHand does what "service update --env-add TOKEN=live-9" does.
+func rotateByHand(tm *team) {
+	variables.WriteEnvironment(&tm.cluster.services[0].Spec, map[string]string{"TOKEN": "live-9"})
+}
+
+func overlookDotEnv(*team) {
+	must(exec.Command("git", "update-index", "--assume-unchanged", ".env").Output())
+}
+
+// forgetSources leaves the record as 0.16.0 has written it.
+func forgetSources(tm *team) { tm.record.Source.Memory = project.ValueMemory{} }
 
 func removeStack(tm *team) {
 	tm.record.RemovedEnv = map[string][]string{}
@@ -110,15 +152,20 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		withMode  = webWith(`environment: {MODE: "${MODE:-dev}"}`)
 		prodMode  = valueDeploy{dotEnv: "MODE=prod"}
 		maintMode = valueDeploy{dotEnv: "MODE=prod", shell: "MODE=maint"}
-		settings  = "MAX_TOKENS=100\nSORT_KEY=name\nPARTITION_KEY=id\nCACHE_KEY=v1\nPUBLIC_KEY=MFkw+13x\nSTRIPE_PUBLISHABLE_KEY=pk_live_51x"
+		inCI      = func(shell string) valueDeploy { return valueDeploy{who: "runner", shell: "CI=true " + shell} }
+		rotation  = inCI("TOKEN=live-2 DEBUG=http")
+		withCI    = func(then ...valueDeploy) deploys {
+			return append(deploys{laptop, inCI("TOKEN=live-1"), rotation}, then...)
+		}
+		settings = "MAX_TOKENS=100\nSORT_KEY=name\nPARTITION_KEY=id\nCACHE_KEY=v1\nPUBLIC_KEY=MFkw+13x\nSTRIPE_PUBLISHABLE_KEY=pk_live_51x"
 	)
 
 	for _, test := range []struct {
 		name, file, reader string
 		deploys            deploys
 		// These describe the last deploy.
-		has, atStake, failure string
-		isRoutine             bool // It changes nothing and prints nothing.
+		has, says, atStake, failure string
+		isRoutine                   bool // It changes nothing and prints nothing.
 	}{
 		{name: "CI keeps a value with a default", file: withDefault, deploys: deploys{laptop, {}, {}}, isRoutine: true},
 		{name: "CI keeps a required value", file: required, deploys: deploys{laptop, {}, laptop, {}}, isRoutine: true},
@@ -131,11 +178,18 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		{name: "removed", file: required, deploys: deploys{laptop, {before: removeStack}}, isRoutine: true},
 		{name: "removed, with an env_file", file: envFile, deploys: deploys{withAppEnv, {before: removeStack}}, isRoutine: true},
 		{name: "removed, with profiles", file: profilesFile, deploys: deploys{{dotEnv: "COMPOSE_PROFILES=jobs"}, {before: removeStack}}, isRoutine: true},
-		{name: "removed, from the shell", file: plain, deploys: deploys{fromShell, {before: removeStack}}, atStake: "TOKEN"},
+		{name: "removed, from the shell", file: plain, deploys: deploys{fromShell, {before: removeStack}}, isRoutine: true},
 		{name: "removed, and the env_file emptied", file: envFile, deploys: deploys{withAppEnv, {before: removeStack, appEnv: "\n"}}, atStake: "TOKEN"},
 		{name: "removed with its volumes", file: withDefault, deploys: deploys{laptop, {before: purgeStack}}, has: "TOKEN=change-me"},
 
-		{name: "the shell's value is required again", file: required, deploys: deploys{fromShell, {}}, failure: "TOKEN"},
+		{name: "a required value from the shell", file: required, deploys: deploys{fromShell, {}}, isRoutine: true},
+		{name: "a required setting from the shell", file: webWith(`hostname: "${HOST:?}"`), deploys: deploys{{shell: "HOST=shop"}, {}}, isRoutine: true},
+		{name: "a required tag", file: `services: {web: {image: "app:${TAG:?}"}}`, deploys: deploys{{shell: "TAG=1"}, {}}, isRoutine: true},
+		{
+			name: "the required tag of a build", failure: "TAG", deploys: deploys{{shell: "TAG=1"}, {}},
+			file: `services: {web: {image: "app:${TAG:?}", build: ., environment: {RELEASE: "${TAG:?}"}}}`,
+		},
+		{name: "a tag and back", file: tagged, deploys: deploys{{shell: "TAG=1"}, {shell: "TAG=2"}, {shell: "TAG=1"}}, has: "app:1"},
 		{name: "DEBUG=1", file: withDefault, deploys: deploys{laptop, {dotEnv: laptop.dotEnv, shell: "DEBUG=1"}}, has: "DEBUG=1"},
 		{name: "after DEBUG=1", file: withDefault, deploys: deploys{{dotEnv: "TOKEN=live-1"}, {shell: "DEBUG=1"}, {}}, has: "DEBUG=no"},
 		{name: "after DEBUG=1 over an env file", file: withDefault, deploys: deploys{laptop, {shell: "DEBUG=1"}, {}}, has: "DEBUG=sql"},
@@ -174,7 +228,7 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 
 		{name: "a committed placeholder after the shell", file: plain, deploys: deploys{realInCI, committed}, atStake: "TOKEN"},
 		{name: "the shell after a committed placeholder", file: plain, deploys: deploys{committed, realInCI}, has: "live-1"},
-		{name: "an untracked file after the shell", file: plain, deploys: deploys{fromShell, {dotEnv: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "an untracked file after the shell", file: plain, deploys: deploys{fromShell, {dotEnv: "TOKEN=live-2"}}, atStake: "TOKEN"},
 		{name: "a leftover beside a committed placeholder", file: plain, deploys: deploys{{dotEnv: "TOKEN=live-2"}, realInCI}, atStake: "TOKEN"},
 
 		{name: "CI after an override", file: withMode, deploys: deploys{prodMode, maintMode, {}}, has: "MODE=prod"},
@@ -183,22 +237,22 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		{name: "a deleted line after an override", file: withMode, deploys: deploys{maintMode, {dotEnv: "\n"}}, has: "MODE=dev"},
 		{name: "CI after an overridden tag", file: tagged, deploys: deploys{{dotEnv: "TAG=dev", shell: "TAG=2"}, {}}, has: "app:2"},
 		{
-			name: "CI after an overridden placeholder", file: withDefault, atStake: "TOKEN",
+			name: "CI after an overridden placeholder", file: withDefault, has: "TOKEN=live-1",
 			deploys: deploys{{dotEnv: "TOKEN=todo", shell: "TOKEN=live-1"}, {}},
 		},
 
 		{name: "blank in the shell", file: plain, deploys: deploys{laptop, {shell: "TOKEN=", dotEnv: laptop.dotEnv}}, atStake: "TOKEN"},
 		{name: "blank in .env", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN="}}, atStake: "TOKEN"},
-		{name: "a deleted credential", file: withDefault, deploys: deploys{laptop, {dotEnv: "DEBUG=sql"}}, atStake: "TOKEN"},
-		{name: "a deleted password of a URL", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1"}, {dotEnv: "\n"}}, atStake: "WORD"},
-		{name: "the shell's credential meets a default", file: withDefault, deploys: deploys{fromShell, {}}, atStake: "TOKEN"},
-		{name: "a default without a record", file: withDefault, deploys: deploys{laptop, {before: forgetFiles}}, atStake: "TOKEN"},
-		{name: "a default in a URL without a record", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1"}, {before: forgetFiles}}, atStake: "WORD"},
-		{name: "a misspelt variable", file: plain, deploys: deploys{laptop, {dotEnv: laptop.dotEnv, file: webWith(`environment: {TOKEN: "${TOKN:-x}"}`)}}, atStake: "TOKN"},
+		{name: "a deleted credential", file: withDefault, deploys: deploys{laptop, {dotEnv: "DEBUG=sql"}}, isRoutine: true},
+		{name: "a deleted password of a URL", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1"}, {dotEnv: "\n"}}, isRoutine: true},
+		{name: "the shell's credential meets a default", file: withDefault, deploys: deploys{fromShell, {}}, isRoutine: true},
+		{name: "a default without a record", file: withDefault, deploys: deploys{laptop, {before: forgetFiles}}, has: "TOKEN=live-1"},
+		{name: "a default in a URL without a record", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1"}, {before: forgetFiles}}, has: "shop:live-1@"},
+		{name: "a misspelt variable", file: plain, deploys: deploys{laptop, {dotEnv: laptop.dotEnv, file: webWith(`environment: {TOKEN: "${TOKN:-x}"}`)}}, has: "TOKEN=live-1"},
 		{name: "an emptied env_file", file: envFile, deploys: deploys{withAppEnv, {appEnv: "\n"}}, atStake: "TOKEN"},
 		{name: "an emptied env_file of Docker's reader", file: envFile, reader: readerDocker, deploys: deploys{withAppEnv, {appEnv: "\n"}}, atStake: "TOKEN"},
 		{name: "a leftover beside .env", file: plain, deploys: deploys{laptop, {shell: "TOKEN=dev", dotEnv: laptop.dotEnv}}, atStake: "TOKEN"},
-		{name: "a leftover without .env", file: plain, deploys: deploys{laptop, fromShell, {shell: "TOKEN=dev"}}, atStake: "TOKEN"},
+		{name: "a change in a shell that has had the value", file: plain, deploys: deploys{laptop, fromShell, {shell: "TOKEN=dev"}}, has: "TOKEN=dev"},
 		{
 			name: "a leftover for a secret", file: webWith("secrets: [word]") + "\nsecrets: {word: {environment: WORD}}", atStake: "WORD",
 			deploys: deploys{{dotEnv: "WORD=live-1"}, {shell: "WORD=dev"}},
@@ -207,6 +261,67 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 			name: "direnv copies the development file", file: plain, atStake: "TOKEN",
 			deploys: deploys{{prodEnv: "TOKEN=live-1"}, {prodEnv: "TOKEN=live-1", dotEnv: "TOKEN=dev", shell: "TOKEN=dev"}},
 		},
+
+		{name: "a copy of the default", file: withDefault, deploys: deploys{laptop, {who: "bob", dotEnv: "TOKEN=change-me\nDEBUG=sql"}}, isRoutine: true},
+		{name: "a flag without a value", file: withDefault, deploys: deploys{laptop, {who: "bob", allow: "TOKEN"}}, isRoutine: true},
+		{name: "a rotation and back", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN=live-2"}, laptop}, has: "live-1"},
+		{name: "a rotation in an env_file", file: envFile, deploys: deploys{withAppEnv, {appEnv: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "a rotation for Docker's reader", file: envFile, reader: readerDocker, deploys: deploys{withAppEnv, {appEnv: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "a colleague's .env", file: plain, deploys: deploys{laptop, {who: "bob", dotEnv: "TOKEN=test-1"}}, atStake: "TOKEN", has: "test-1"},
+		{name: "a colleague's env_file", file: envFile, deploys: deploys{withAppEnv, {who: "bob", appEnv: "TOKEN=test-1"}}, atStake: "TOKEN"},
+		{
+			name: "a colleague's env_file for Docker's reader", file: envFile, reader: readerDocker, atStake: "TOKEN",
+			deploys: deploys{withAppEnv, {who: "bob", appEnv: "TOKEN=test-1"}},
+		},
+		{name: "a colleague's copy", file: plain, deploys: deploys{laptop, {who: "bob", dotEnv: "TOKEN=live-1"}, {who: "bob", dotEnv: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "a colleague's setting", file: withMode, deploys: deploys{prodMode, {who: "bob", dotEnv: "MODE=test"}}, has: "MODE=test"},
+		{name: "another env file of the folder", file: plain, deploys: deploys{laptop, {prodEnv: "TOKEN=test-1"}}, atStake: "TOKEN"},
+		{name: "a literal becomes a variable", file: plain, deploys: deploys{{file: webWith("environment: {TOKEN: hunter2-x}")}, laptop}, has: "live-1"},
+		{name: "a literal moves into an env_file", file: envFile, deploys: deploys{{file: webWith("environment: {TOKEN: hunter2-x}")}, withAppEnv}, has: "live-1"},
+		{name: "a first value for a default", file: withDefault, deploys: deploys{{}, {who: "bob", dotEnv: "TOKEN=live-1"}}, has: "live-1"},
+		{name: "a first value for null", file: envFile, deploys: deploys{{appEnv: "MAIL_PASSWORD=null"}, {who: "bob", appEnv: "MAIL_PASSWORD=live-1"}}, has: "live-1"},
+		{name: "an upgraded stack", file: plain, deploys: deploys{laptop, {before: forgetSources, dotEnv: laptop.dotEnv}, {dotEnv: "TOKEN=live-2"}}, has: "live-2"},
+
+		{name: "CI rotates", file: withDefault, deploys: withCI(), has: "TOKEN=live-2"},
+		{name: "CI rotates on another runner", file: withDefault, deploys: withCI(valueDeploy{who: "other", shell: "CI=1", dotEnv: "TOKEN=live-3"}), has: "live-3"},
+		{name: "CI has never had the key", file: plain, deploys: deploys{laptop, rotation}, atStake: "TOKEN"},
+		{name: "an outdated .env", file: withDefault, deploys: withCI(laptop, laptop), has: "TOKEN=live-2 & DEBUG=http", says: ".env is outdated, so the newer value of DEBUG, TOKEN"},
+		{name: "an edit in an outdated .env", file: withDefault, deploys: withCI(valueDeploy{dotEnv: "TOKEN=live-1\nDEBUG=all"}), has: "TOKEN=live-2 & DEBUG=all"},
+		{name: "a rotation in an outdated .env", file: withDefault, deploys: withCI(valueDeploy{dotEnv: "TOKEN=live-3"}), has: "live-3"},
+		{name: "an outdated .env is allowed", file: withDefault, deploys: withCI(valueDeploy{dotEnv: laptop.dotEnv, allow: "TOKEN"}), has: "live-1 & DEBUG=sql"},
+		{name: "an outdated .env under direnv", file: withDefault, deploys: withCI(valueDeploy{dotEnv: "TOKEN=live-1", shell: "TOKEN=live-1"}), has: "live-2"},
+		{name: "a copy that was never deployed", file: withDefault, deploys: withCI(inCI("TOKEN=live-3"), valueDeploy{dotEnv: "TOKEN=live-2"}), atStake: "TOKEN"},
+		{name: "DEBUG=1 beside an outdated .env", file: withDefault, deploys: withCI(valueDeploy{dotEnv: laptop.dotEnv, shell: "DEBUG=1"}, laptop), has: "live-2 & DEBUG=sql"},
+		{name: "an outdated CI", file: withDefault, deploys: withCI(valueDeploy{dotEnv: "TOKEN=live-3"}, rotation), has: "live-3", says: "the shell is outdated"},
+		{
+			name: "an outdated env_file and a new service", file: envFile, has: "!live-1 & live-2", says: "app.env is outdated",
+			deploys: deploys{
+				withAppEnv, {who: "bob", appEnv: "TOKEN=live-1"}, {who: "bob", appEnv: "TOKEN=live-2"},
+				{appEnv: withAppEnv.appEnv, file: "services: {api: {image: a, env_file: app.env}}"},
+			},
+		},
+		{name: "a rotation by hand", file: plain, deploys: deploys{laptop, {before: rotateByHand, dotEnv: laptop.dotEnv}}, has: "live-9", says: "outdated"},
+		{name: "a rotation by hand of a key", file: envFile, deploys: deploys{withAppEnv, {before: rotateByHand, appEnv: withAppEnv.appEnv}}, has: "live-9"},
+		{name: "an empty setting in CI", file: withMode, deploys: deploys{prodMode, inCI("MODE=")}, atStake: "MODE"},
+		{name: "an empty setting on a laptop", file: withMode, deploys: deploys{prodMode, {shell: "MODE="}}, has: "MODE=dev"},
+
+		{name: "a fresh clone", file: envFile, deploys: deploys{{appEnv: "TOKEN=public-1", inGit: true}, withAppEnv, {who: "bob", appEnv: "TOKEN=public-1", inGit: true}}, atStake: "TOKEN"},
+		{name: "git stash", file: plain, deploys: deploys{committed, laptop, {dotEnv: committed.dotEnv}}, atStake: "TOKEN"},
+		{
+			name: "git stash of an edit that Git was told to overlook", file: plain, atStake: "TOKEN",
+			deploys: deploys{committed, {before: overlookDotEnv, dotEnv: laptop.dotEnv}, {dotEnv: committed.dotEnv}},
+		},
+		{name: "a retired default", file: envFile, deploys: deploys{{appEnv: "TOKEN=public-1", inGit: true}, {appEnv: "\n", inGit: true}}, has: "!TOKEN"},
+		{
+			name: "a value that is committed after its deploy", file: plain, has: "live-2",
+			deploys: deploys{laptop, {dotEnv: laptop.dotEnv, inGit: true}, {who: "bob", dotEnv: "TOKEN=live-2", inGit: true}},
+		},
+
+		{name: "a .env for development beside a stored value", file: plain, deploys: deploys{laptop, {stored: "TOKEN=live-2", dotEnv: "TOKEN=test-1"}}, has: "live-2"},
+		{name: "a dummy of CI beside a stored value", file: plain, deploys: deploys{{stored: "TOKEN=live-1"}, inCI("TOKEN=dummy-1"), inCI("TOKEN=dummy-2")}, has: "live-1"},
+		{name: "CI is behind a stored value", file: plain, deploys: deploys{inCI("TOKEN=live-1"), {stored: "TOKEN=live-2"}, inCI("TOKEN=live-1")}, has: "live-2"},
+		{name: "CI rotates a stored value", file: plain, deploys: deploys{inCI("TOKEN=live-1"), {stored: "TOKEN=live-2"}, inCI("TOKEN=live-3")}, has: "live-3", says: "replaces"},
+		{name: "CI blanks a stored value", file: plain, deploys: deploys{inCI("TOKEN=live-1"), {stored: "TOKEN=live-2"}, inCI("TOKEN=")}, has: "live-2"},
 
 		{name: "the shell contradicts a stored tag", file: tagged, deploys: deploys{{stored: "TAG=1", shell: "TAG=2"}}, atStake: "TAG"},
 		{name: "the shell repeats a stored tag", file: tagged, deploys: deploys{{stored: "TAG=1", shell: "TAG=1"}}, has: "app:1"},
@@ -237,7 +352,8 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 				t.Errorf("got the risks %q, want %q", risks, test.atStake)
 			}
 			contains(t, asJSON(risks), "!live-1")
-			contains(t, specs, test.has)
+			contains(t, specs, strings.Split(test.has, " & ")...)
+			contains(t, said, test.says, "!live-")
 			if test.isRoutine && (specs != before || said != "") {
 				t.Errorf("said %q\ngot  %s\nwant %s", said, specs, before)
 			}
