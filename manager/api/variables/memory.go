@@ -21,7 +21,7 @@ import (
 
 const (
 	// maxDigests is how many values of one name are remembered for each source.
-	maxDigests = 4
+	maxDigests = 8
 	// maxSources lets a team's laptops outlast the runners of a CI that does not set CI, and changes its folder now and then.
 	maxSources = 64
 	// MaxRememberedNames bounds the values of one deploy that are remembered.

@@ -3,6 +3,7 @@ package deploy
 import (
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
@@ -193,7 +194,7 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 			file := withSecret(shop(app("web", "v1", usesKey)), content)
 			file.Source = &project.Source{}
 			supply := &project.Supply{Values: []project.SuppliedValues{{Source: source, Kind: project.KindSecretFile, Names: []string{"shop_key"}}}}
-			return planRequest{file: file, review: project.Review{Supply: supply}}
+			return planRequest{file: file, review: project.Review{Supply: supply}, author: api.Author{User: "ann"}}
 		}
 		first := from("ann", "live-1")
 		c.await(ask[project.Deploy](c, post+"apply", "shop?"+first.review.Query(), first.file), project.Succeeded)

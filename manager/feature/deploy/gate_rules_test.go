@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 
+	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/project"
@@ -35,6 +36,7 @@ type planRequest struct {
 	stack  string // "": shop
 	file   project.Project
 	review project.Review
+	author api.Author
 
 	disks   nodeDisks
 	backups []backup.Name // nil: the target does not answer
@@ -125,7 +127,7 @@ func (c *cluster) refusalsOf(r planRequest) []project.PlanNotice {
 
 	query, err := url.ParseQuery(r.review.Query())
 	c.must(nil, err)
-	plan, err := routes[post+"plan"](c.Context(), feature.Request{Ref: cmp.Or(r.stack, "shop"), Query: query, Body: ledger.Encode(r.file)})
+	plan, err := routes[post+"plan"](c.Context(), feature.Request{Ref: cmp.Or(r.stack, "shop"), Query: query, Body: ledger.Encode(r.file), Author: r.author})
 	c.must(nil, err)
 
 	return slices.DeleteFunc(plan.(project.Plan).Notices, func(n project.PlanNotice) bool { return !n.Refuses })
