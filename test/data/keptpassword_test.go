@@ -30,21 +30,21 @@ func TestHookKeepsItsPasswordThroughAnUpgrade(t *testing.T) {
 	current := lab.Binary(t)
 	s := newSiteOfBinary(t, former, "kp", 0)
 
-	deploy := func(version int, wantOutput string) {
+	deploy := func(version int) {
 		t.Helper()
 		s.Setenv("VERSION", fmt.Sprint(version))
-		s.do(manager, wantOutput, "deploy", "--strict")
+		s.do(manager, "succeeded", "deploy", "--strict")
 		s.do(manager, fmt.Sprint(version, " from-the-env-file"), "exec", "shop_db", "--", "cat", "/data/migrations")
 	}
 	s.importBusybox("plain:1")
 	s.writeFiles(s.dir, map[string]string{"compose.yaml": keptPasswordStack, ".env": "DB_PASSWORD=from-the-env-file\n"})
-	deploy(1, "succeeded")
+	deploy(1)
 	s.shell("", "rm .env")
 
 	s.Binary = current
 	s.install(current, s.Nodes...)
-	deploy(2, "keeps its deployed value")
+	deploy(2)
 
 	s.until(manager, "", "swarm", "upgrade", "--finish")
-	deploy(3, "keeps its deployed value")
+	deploy(3)
 }

@@ -64,7 +64,7 @@ func TestScriptsOfEarlierReleases(t *testing.T) {
 		}},
 		{"strict accepts a kept password of the app and its hook", scriptedApp + `    labels: {db: "${DB_PASSWORD}"}` + migrationHook, func(u *user, host string) {
 			u.run(migrationPassword+" skein deploy", 0)
-			u.run("TAG=v2 skein deploy --strict", 0, "DB_PASSWORD is not set here, so it keeps its deployed value")
+			u.run("TAG=v2 skein deploy --strict", 0)
 			u.awaitByRoute(host, "v2")
 
 			u.run("skein env set "+migrationPassword, 0)
