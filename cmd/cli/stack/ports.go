@@ -15,6 +15,7 @@ import (
 
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/knownport"
+	"skein/manager/api/project"
 )
 
 // addPorts publishes the service's ports on their host addresses.
@@ -46,6 +47,7 @@ func (c *converter) addPorts(spec *swarm.ServiceSpec) {
 	}
 	slices.SortFunc(list, swarm.PortConfig.Compare)
 	spec.EndpointSpec.Ports = slices.Compact(list)
+	c.notePublicOnPurpose(spec, isPublic)
 
 	// A label that the files write themselves stays unless ports names an address too.
 	maps.DeleteFunc(addrs, func(key string, _ []netip.Addr) bool { return !hasAddress[key] })
@@ -57,6 +59,24 @@ func (c *converter) addPorts(spec *swarm.ServiceSpec) {
 		}
 	}
 	hostaddr.Set(spec, addrs)
+}
+
+// notePublicOnPurpose keeps for the gate what the spec cannot say. A label would turn the unchanged file of an upgraded stack into a change.
+func (c *converter) notePublicOnPurpose(spec *swarm.ServiceSpec, isPublic map[string]bool) {
+	var ports []swarm.PortConfig
+	for _, port := range spec.EndpointSpec.Ports {
+		if isPublic[hostaddr.Key(port)] {
+			ports = append(ports, port)
+		}
+	}
+	if len(ports) == 0 {
+		return
+	}
+
+	if c.stack.publicOnPurpose == nil {
+		c.stack.publicOnPurpose = map[string]project.PortRanges{}
+	}
+	c.stack.publicOnPurpose[spec.Name] = project.RangesOf(ports)
 }
 
 func isAllAddresses(a netip.Addr) bool { return !a.IsValid() }

@@ -132,6 +132,7 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 	review.CheckoutCommit = d.checkoutCommit
 	review.LocalFiles = d.stack.localFiles
 	review.WritesRestartAlways = d.stack.writesRestartAlways
+	review.PublicOnPurpose = d.stack.publicOnPurpose
 	deployed := d.Before()
 
 	for _, b := range p.Binds {

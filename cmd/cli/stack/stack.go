@@ -59,7 +59,8 @@ type Stack struct {
 
 	withUpdateConfig, withRollbackConfig []string // services for which the files have that key
 
-	writesRestartAlways bool // see project.Review
+	writesRestartAlways bool                          // see project.Review
+	publicOnPurpose     map[string]project.PortRanges // the same
 
 	maskingHooks []string // also those that are not enabled
 

@@ -48,6 +48,9 @@ type Review struct {
 	CheckoutCommit string `json:",omitempty"`
 	// WritesRestartAlways says that some service has "restart: always" or "unless-stopped". New services without that key may then end.
 	WritesRestartAlways bool `json:",omitempty"`
+	// PublicOnPurpose has, by service, the ports of its containers that the files publish on "0.0.0.0" or "[::]". A spec does not tell
+	// them from ports without an address.
+	PublicOnPurpose map[string]PortRanges `json:",omitempty"`
 	// Supply is nil from a client that does not say where its values come from.
 	Supply *Supply `json:",omitempty"`
 }
