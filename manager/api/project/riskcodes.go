@@ -26,6 +26,7 @@ const (
 	RiskUncoveredData     RiskCode = "uncovered-data"
 	RiskOthersEnvFile     RiskCode = "others-env-file"
 	RiskOthersComposeFile RiskCode = "others-compose-file"
+	RiskSharedCredential  RiskCode = "shared-credential"
 	RiskFailedRelease     RiskCode = "failed-release"
 	RiskOtherBuild        RiskCode = "other-build"
 	RiskOthersRelease     RiskCode = "others-release"
@@ -38,6 +39,7 @@ const (
 	RiskOpenHandover      RiskCode = "open-handover"
 	RiskOpenHost          RiskCode = "open-host"
 	RiskOpenPort          RiskCode = "open-port"
+	RiskPortBesideRoute   RiskCode = "port-beside-route"
 	RiskPublicDatabase    RiskCode = "public-database"
 	RiskHiddenApp         RiskCode = "hidden-app"
 )

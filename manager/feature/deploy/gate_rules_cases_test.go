@@ -138,6 +138,10 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 			passes:  newlyReading(project.NewEnvFile{Path: ".env", IsTyped: true}),
 		}
 	},
+	project.RiskSharedCredential: func(c *cluster) ruleCases {
+		c.deployRequest(supplying("live", "STRIPE_KEY=live-key-1"))
+		return ruleCases{atStake: "STRIPE_KEY", refused: supplying("shop", "STRIPE_KEY=live-key-1"), passes: supplying("shop", "STRIPE_KEY=test-key-1")}
+	},
 	project.RiskOthersComposeFile: func(c *cluster) ruleCases {
 		withOverride := func(stack string) planRequest {
 			file := reading(stack, "v1", "shop")
@@ -253,6 +257,12 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 			return onlyWeb(routedAt("a.test"), port(8001), labels)
 		}
 		return ruleCases{atStake: "8001", refused: publishingOn("0.0.0.0"), passes: publishingOn("127.0.0.1")}
+	},
+	project.RiskPortBesideRoute: func(*cluster) ruleCases {
+		refused := planRequest{file: shop(app("web", "v1", routedAt("a.test")), app("adminer", "v1", port(8081)))}
+		passes := refused
+		passes.review.PublicOnPurpose = map[string]project.PortRanges{"shop_adminer": {{Protocol: "tcp", First: 80, Last: 80}}}
+		return ruleCases{atStake: "8081", refused: refused, passes: passes}
 	},
 	project.RiskPublicDatabase: func(c *cluster) ruleCases {
 		file := publishingDatabase("v1", "")

@@ -207,7 +207,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers,
-		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials,
+		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials, p.noteSharedCredentials,
 
 		// These see the target, and the services and tasks as they still are.
 		p.remark(review.GlobalConstraints), p.warnOfMissingMembers, p.remark(review.NetworkMoves), p.noteServing,

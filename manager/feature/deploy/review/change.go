@@ -51,6 +51,8 @@ type Facts struct {
 	RetiredSecrets []string
 	// ReplacedSecrets would get a content from a file that their author has not changed.
 	ReplacedSecrets []ReplacedSecret
+	// SharedCredentials are new to this stack, and other stacks of its project have them.
+	SharedCredentials []SharedCredential
 	// Release is nil unless the deploy is a promotion.
 	Release *Release
 

@@ -100,15 +100,23 @@ func describeOwner(owners []string, user *api.User) string {
 	return "another stack of this project"
 }
 
+// OtherStacks returns, by name, the services of all other stacks that have some and are no previews.
+func OtherStacks(tx store.ReadTx, stack string) map[string]ledger.Revision {
+	others := map[string]ledger.Revision{}
+	for _, svc := range neighboursOf(tx, stack, "") {
+		other := ledger.StackOf(svc.Spec)
+		if others[other].Services == nil {
+			others[other] = ledger.Revision{Services: map[string]ledger.Service{}}
+		}
+		others[other].Services[svc.Spec.Name] = ledger.Service{ID: svc.Id, Spec: svc.Spec}
+	}
+	return others
+}
+
 // fileOwners returns, by path, the other stacks of a project that have services, and read that env file or remember that Compose file.
 func fileOwners(tx store.ReadTx, stack string, newly project.NewEnvFiles) map[string][]string {
-	others := map[string]bool{}
-	for _, svc := range neighboursOf(tx, stack, "") {
-		others[ledger.StackOf(svc.Spec)] = true
-	}
-
 	owners := map[string][]string{}
-	for _, other := range ledger.SortedKeys(others) {
+	for _, other := range ledger.SortedKeys(OtherStacks(tx, stack)) {
 		inputs := appvars.SourceAt(tx, other, appvars.AfterAllRevisions).Inputs
 		if inputs.Project != newly.Project {
 			continue

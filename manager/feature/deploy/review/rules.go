@@ -120,6 +120,12 @@ var Rules = []Rule{
 		Unless:  "you name the stack, or it is new",
 	},
 	{
+		Code: project.RiskSharedCredential, For: withFiles, Check: (*Change).sharedCredentialRisks,
+		Refuses: "gives a stack a new [credential that another stack of its project has](#another-stacks-credentials), for something outside the stack",
+		Name:    "the variable, the key of the `env_file` or the secret",
+		Unless:  "the two stacks have shared that name before, or the value is committed",
+	},
+	{
 		Code: project.RiskFailedRelease, For: withFiles, Check: (*Change).failedReleaseRisks,
 		Refuses: "promotes from a stack whose [latest deploy has failed or was rolled back](build.md#when-a-promotion-is-refused)",
 		Name:    "that deploy, such as `staging.7`",
@@ -234,6 +240,12 @@ var Rules = []Rule{
 		Refuses: "adds a public port that leads past a route's password or allowlist",
 		Name:    "the published port, or else the container's",
 		Unless:  "the port has a loopback or private address, or that port of the container was public before",
+	},
+	{
+		Code: project.RiskPortBesideRoute, For: onlyDeploy, Check: (*Change).portBesideRouteRisks,
+		Refuses: "adds a public port to a service without a route, [in a stack that has one](../concepts/networking.md#ports-beside-a-route)",
+		Name:    "the published port, or else the container's. For a range, its first port",
+		Unless:  "the file gives it an address, such as `127.0.0.1` or `0.0.0.0`, it was public before, or the command is `stack deploy`",
 	},
 	{
 		Code: project.RiskPublicDatabase, For: onlyDeploy, Check: (*Change).publicDatabaseRisks,
