@@ -61,7 +61,7 @@ const branchFile = `services:
     ports: ["8080"]
     secrets: [token]
 secrets:
-  token: {file: www/index.html}
+  token: {file: branch-token}
 `
 
 // tally counts attempts and their failures.
@@ -188,6 +188,9 @@ func (w *workload) deployBadVersion(ctx context.Context) error {
 }
 
 func (w *workload) deployBranch(ctx context.Context, name string) error {
+	if err := w.write("branch-token", "token-of-"+name); err != nil { // The gate refuses the token of another stack.
+		return err
+	}
 	if err := w.write("branch.yaml", fmt.Sprintf(branchFile, baseImage, name)); err != nil {
 		return err
 	}

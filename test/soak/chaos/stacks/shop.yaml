@@ -48,7 +48,7 @@ services:
   db:
     image: "{{.Image}}"
     environment: {ROLE: database}
-    ports: ["5432:8080"]
+    ports: ["0.0.0.0:5432:8080"]
     volumes: ["rows:/data"]
     deploy:
       placement: {constraints: [node.role==worker]}
