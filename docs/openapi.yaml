@@ -3818,6 +3818,16 @@ components:
         Text:
           type: string
       type: object
+    project.PortRange:
+      description: PortRange has the ports from First to Last.
+      properties:
+        First:
+          type: integer
+        Last:
+          type: integer
+        Protocol:
+          type: string
+      type: object
     project.Progress:
       description: Progress is how far one service of a deploy is.
       properties:
@@ -4177,6 +4187,17 @@ components:
         NewEnvFiles:
           $ref: '#/components/schemas/project.NewEnvFiles'
           description: NewEnvFiles are compared with the env files of other stacks, which only the managers may see.
+        PublicOnPurpose:
+          additionalProperties:
+            items:
+              $ref: '#/components/schemas/project.PortRange'
+            type:
+              - array
+              - "null"
+          description: PublicOnPurpose has, by service, the ports of its containers that the files publish on "0.0.0.0" or "[::]". A spec does not tell them from ports without an address.
+          type:
+            - object
+            - "null"
         Risks:
           description: Risks are those that only the files show, such as a key that is dropped.
           items:
