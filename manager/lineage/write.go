@@ -7,12 +7,14 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/api/rotation"
 	"skein/manager/revise"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 )
 
 // This file writes services: package revise decides on the spec, and lineage.go notes the change.
@@ -45,6 +47,9 @@ func (b Rollback) WriteSpec(tx store.ReadTx, old *store.Service, rec *api.Servic
 		want.StackRevision = stackRevisionOf(tx, old, written)
 		want.VariablesFailed = (b.Automatic || UpdateFailed(tx, old)) && onlyVariablesDiffer(tx, old, written, old.Spec, sameApartFromAccess)
 		decide()
+		if b.Intent == revise.BackToGood && !b.Automatic && !b.UndoesVariables {
+			result = withCredentials(tx, old, written, want, result)
+		}
 	})
 	if undecodable != nil {
 		// A damaged record of the stack must not keep a broken version running.
@@ -69,6 +74,33 @@ func (b Rollback) WriteSpec(tx store.ReadTx, old *store.Service, rec *api.Servic
 	}
 	NoteRollback(tx, old, rec, b.Revision)
 	return put, WriteLabels(tx, result.Heirs, "the rollback of service "+old.Name), append(warnings, result.Texts()...)
+}
+
+// withCredentials returns a rollback by hand that keeps the service's deployed credentials, unless they are all that it would undo.
+// own is its result without them.
+func withCredentials(tx store.ReadTx, old *store.Service, written *api.Revision, want revise.Wanted, own revise.Result) revise.Result {
+	stack := old.Spec.Labels[api.StackLabel]
+	if stack == "" || written == nil {
+		return own
+	}
+	credentials := revise.CredentialsInForce(tx, stack, map[string]*swarm.ServiceSpec{old.Name: old.Spec})
+	if credentials == nil {
+		return own
+	}
+
+	want.StackRevision = new(appvars.StackRevision(tx, stack, written))
+	change := revise.OfService(tx, revise.BackToGood, old, want)
+	change.Credentials = credentials
+	keeping := revise.Revise(tx, change)
+
+	spec := keeping.Services[0].Spec()
+	if !sameApartFromAccess(spec, old.Spec) || !maps.Equal(revise.SettingsOf(spec), revise.SettingsOf(old.Spec)) {
+		return keeping
+	}
+	if len(keeping.Kept.Names) > 0 {
+		own.Warnings = append(own.Warnings, keeping.Kept.Returning())
+	}
+	return own
 }
 
 func credentialsOf(tx store.ReadTx, svc *store.Service, specJSON []byte) (auth []byte) {

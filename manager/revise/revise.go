@@ -62,6 +62,10 @@ type Change struct {
 	Removed []string
 	// Automatic marks a rollback that follows a failure.
 	Automatic bool
+	// Credentials are those that a rollback by hand keeps. With nil, earlier specs have their own.
+	Credentials *DeployedCredentials
+	// Contents has, for the rollback of a stack, the versions to which its own secrets and configs return.
+	Contents Settings
 	// Deploys is nil for a change of one service, which is no deploy.
 	Deploys Deploys
 	// FormerPolicies has, by service, backup and standby labels that an unfinished deploy has found and may have removed since.
@@ -107,6 +111,8 @@ type Result struct {
 	// Notes are documents that belong into the same transaction.
 	Notes    []*api.Change
 	Warnings []Warning
+	// Kept is set for a change with Credentials.
+	Kept KeptCredentials
 }
 
 // Warning tells a person where the result is not what they may expect.

@@ -42,6 +42,17 @@ func (s Settings) Undo(before, after Settings) Settings {
 	return undone
 }
 
+// WithContents returns the settings with other versions of those secrets and configs that they name already.
+func (s Settings) WithContents(contents Settings) Settings {
+	replaced := maps.Clone(s)
+	for id, version := range contents {
+		if _, isNamed := s[id]; isNamed {
+			replaced[id] = version
+		}
+	}
+	return replaced
+}
+
 // ApplyTo returns a spec with those of the settings that concern it. The result shares all else with spec, which is not changed.
 func (s Settings) ApplyTo(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 	if spec == nil {

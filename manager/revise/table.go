@@ -8,6 +8,7 @@ const (
 	Replicas      Value = "replicas"
 	Secrets       Value = "versions of secrets"
 	Variables     Value = "variables from `skein env`"
+	Credentials   Value = "credentials from a deploy's variables" // The row of Variables decides them.
 	Gates         Value = "passwords and allowlists"
 	PrivatePorts  Value = "addresses of database ports"
 	Policies      Value = "backups and standby copies"
@@ -35,14 +36,14 @@ var table = []struct {
 		BackToGood: each(keepRotations),
 		Exact:      each(keepOnlyRotations),
 	}},
-	{Secrets, []Stage{AtOnce, Planning}, [intents]rule{
-		BackToGood: each(warnOfEarlierSecrets),
-		Exact:      each(warnOfEarlierSecrets),
-	}},
 	{Variables, []Stage{AtOnce, Choosing}, [intents]rule{
 		// The client reads a file with the variables that are set.
 		BackToGood: keepLaterVariables,
 		Exact:      warnOfEarlierVariables,
+	}},
+	{Secrets, []Stage{AtOnce, Planning}, [intents]rule{
+		BackToGood: each(warnOfEarlierSecrets),
+		Exact:      each(warnOfEarlierSecrets),
 	}},
 	{Gates, []Stage{AtOnce, Planning, Sending, AllSent}, [intents]rule{
 		FromFile:   keepUnnamedGates,

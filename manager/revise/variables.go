@@ -18,8 +18,8 @@ import (
 	"skein/manager/store/versions"
 )
 
-// keepLaterVariables gives earlier specs what was set and unset after them. The earlier value may have leaked, or no longer open the
-// database.
+// keepLaterVariables gives earlier specs what was set and unset after them, and Change.Credentials. The earlier value may have leaked,
+// or no longer open the database.
 func keepLaterVariables(r *revision) { r.decideVariables(r.keepsVariable) }
 
 // warnOfEarlierVariables names the variables whose replaced values come back.
@@ -38,6 +38,12 @@ func (r *revision) keepsVariable(v appvars.Variable) bool {
 	return !v.Confined && !appvars.MayHaveFailed(r.tx, r.Stack, v)
 }
 
+// undoesDeployedCredentials reports whether the change is a rollback by hand that keeps none. It then undoes a rotation by CI too,
+// although that has replaced a stored value.
+func (r *revision) undoesDeployedCredentials() bool {
+	return r.Intent == BackToGood && !r.Automatic && r.Credentials == nil
+}
+
 func (r *revision) decideVariables(keeps func(appvars.Variable) bool) {
 	outdated := slices.DeleteFunc(slices.Clone(r.drafts), func(d *draft) bool { return d.StackRevision == nil })
 	if len(outdated) == 0 {
@@ -49,15 +55,22 @@ func (r *revision) decideVariables(keeps func(appvars.Variable) bool) {
 	for _, name := range slices.Sorted(maps.Keys(set.Variables)) {
 		switch v := set.Variables[name]; {
 		case v.Revision <= since:
+		case v.ByCI && r.undoesDeployedCredentials():
 		case keeps(v):
 			kept = append(kept, name)
 		default:
 			returning = append(returning, name)
 		}
 	}
-	if len(kept) > 0 {
+	if len(kept) > 0 || r.Credentials != nil {
 		app := r.appAt(since, set)
-		effects := app.Apply(set.Values(), kept)
+		values := set.Values()
+		if r.Credentials != nil {
+			r.keepCredentials(app, since)
+			// A service may have returned from a key that CI has stored, and a deploy may have given one that was unset a new value.
+			maps.Copy(values, r.result.Kept.Values)
+		}
+		effects := app.Apply(values, kept)
 		for _, d := range outdated {
 			// No change of variables has written a job, so it is alike in the revisions before and after one.
 			if spec := app.Services[d.Spec.Name]; spec != nil && !RunsWhenWritten(spec) {

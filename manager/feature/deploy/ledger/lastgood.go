@@ -22,7 +22,14 @@ type ReturnPoint struct {
 	// Stored is the content as it was written, with the variables of its time.
 	Stored Revision
 	// outcome is the content with the passwords and allowlists that a rollback would keep.
-	outcome  Revision
+	outcome Revision
+	// It is one of these two, which have the revision's own credentials and those in force.
+	ownOutcome, keptOutcome Revision
+	// KeptValues has the variables whose deployed credentials it keeps. It is nil if it has its own.
+	KeptValues map[string]string
+	// ReturnsCredentials says that it has its own because they are all that it would undo.
+	ReturnsCredentials bool
+
 	Settings StackSettings
 	// OfVariables say what the later changes of variables have made of it.
 	OfVariables      []revise.Warning
@@ -69,11 +76,12 @@ func ReturnPoints(tx store.ReadTx, name string) (points []ReturnPoint) {
 		if !e.TookEffect() {
 			own = settings.Undo(after, before) // Whoever asks for it by number wants its changes made again.
 		}
-		content, warnings := e.asItWouldReturn(tx, own)
+		content, result := e.asItWouldReturn(tx, own, nil)
+		outcome := content.withGatesOf(current)
 		keptSecrets := e.explainKeptSecrets(own, keptFromDeploys)
 		points = append(points, ReturnPoint{
-			Entry: Entry{e.Record, content}, Stored: e.Content, outcome: content.withGatesOf(current),
-			Settings: own, OfVariables: warnings, VariablesVersion: variablesVersion, KeptSecrets: keptSecrets,
+			Entry: Entry{e.Record, content}, Stored: e.Content, outcome: outcome, ownOutcome: outcome, keptOutcome: outcome,
+			Settings: own, OfVariables: result.Warnings, VariablesVersion: variablesVersion, KeptSecrets: keptSecrets,
 		})
 		if e.Source == project.FromEnv {
 			continue // The secrets that it has rotated stay, as after "secret update".
@@ -99,6 +107,8 @@ func ReturnPoints(tx store.ReadTx, name string) (points []ReturnPoint) {
 			settings = undone
 		}
 	}
+
+	keepCredentials(tx, points, current)
 	return points
 }
 
@@ -140,7 +150,7 @@ func PreviousGood(points []ReturnPoint, current Revision) uint64 {
 			jobsAreDeployed = point.writesJobs()
 		}
 		if leftByRollback {
-			abandoned.stacks = append(abandoned.stacks, point.outcome)
+			abandoned.add(point)
 		}
 		// A deploy that has only changed the policies of volumes, or jobs, is a step too. Skipping it would bring back an older version unasked.
 		earlier, now := point.Content, *inForce
@@ -149,13 +159,16 @@ func PreviousGood(points []ReturnPoint, current Revision) uint64 {
 		}
 		differs := !alike(earlier, now) || ChangedFields(policyLabels(earlier), policyLabels(now)) != nil
 		// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
-		if point.IsGood() && differs && !abandoned.has(point.outcome) {
+		if point.IsGood() && differs && !abandoned.hasPoint(point) {
 			return point.Revision
 		}
 		leftByRollback = point.Source == project.FromRollback
 		if leftByRollback {
 			// A rollback has the jobs of the newer revision, so its original may not be alike. That is no step back either.
-			abandoned.stacks = append(abandoned.stacks, point.outcome)
+			abandoned.add(point)
+		}
+		if original, found := point.originalOfRollback(points[i+1:]); found {
+			abandoned.stacks = append(abandoned.stacks, original)
 		}
 		abandoned.services = append(abandoned.services, point.abandonedServices(points[i+1:])...)
 	}

@@ -16,6 +16,18 @@ type abandonedVersions struct {
 	services []abandonedService
 }
 
+// add notes a revision with the credentials that it had, and with those that it would get today.
+func (a *abandonedVersions) add(point ReturnPoint) {
+	a.stacks = append(a.stacks, point.outcome)
+	if point.KeptValues != nil {
+		a.stacks = append(a.stacks, point.ownOutcome)
+	}
+}
+
+func (a abandonedVersions) hasPoint(point ReturnPoint) bool {
+	return a.has(point.outcome) || point.KeptValues != nil && a.has(point.ownOutcome)
+}
+
 func (a abandonedVersions) has(outcome Revision) bool {
 	if slices.ContainsFunc(a.services, func(left abandonedService) bool { return left.isIn(outcome) }) {
 		return true

@@ -26,10 +26,11 @@ func (r *Record) Intent() revise.Intent {
 }
 
 // asItWouldReturn returns the content of a revision with the given settings, and with the variables that were set since.
-func (e Entry) asItWouldReturn(tx store.ReadTx, settings StackSettings) (Revision, []revise.Warning) {
+// credentials are those that it keeps, and may be nil.
+func (e Entry) asItWouldReturn(tx store.ReadTx, settings StackSettings, credentials *revise.DeployedCredentials) (Revision, revise.Result) {
 	content := e.Content.With(settings)
 	names := SortedKeys(content.Services)
-	change := revise.Change{Intent: revise.BackToGood, Stage: revise.Choosing, Stack: e.Stack}
+	change := revise.Change{Intent: revise.BackToGood, Stage: revise.Choosing, Stack: e.Stack, Credentials: credentials, Contents: content.Settings().Data}
 	for _, name := range names {
 		change.Wanted = append(change.Wanted, revise.Wanted{Spec: content.Services[name].Spec, StackRevision: &e.Revision})
 	}
@@ -39,7 +40,7 @@ func (e Entry) asItWouldReturn(tx store.ReadTx, settings StackSettings) (Revisio
 		svc.Spec = result.Services[i].Spec()
 		content.Services[name] = svc
 	}
-	return content, result.Warnings
+	return content, result
 }
 
 // ReviseInTurn returns what a step writes. have is nil for a new service.
