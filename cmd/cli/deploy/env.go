@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -67,6 +68,10 @@ func (t *envTarget) change(change project.VariableChange) error {
 	if err := t.find(); err != nil {
 		return err
 	}
+	if err := t.confirmUnset(change.Unset); err != nil {
+		return err
+	}
+
 	change.Previews, change.Options = t.previews, t.startOptions()
 	var outcome project.VariableOutcome
 	err := t.whenInTurn(t.stack, func() error { return t.post(stackPath(t.stack, "variables"), change, &outcome) })
@@ -85,6 +90,40 @@ func (t *envTarget) change(change project.VariableChange) error {
 		fmt.Fprintln(t.log(), "Saved. No service was restarted.")
 	}
 	return t.result(project.Deploy{Stack: t.stack, Source: project.FromEnv, Verdict: project.Verdict{State: project.Succeeded}}, "")
+}
+
+// confirmUnset asks a person before services lose a credential that their files still use. A script is not asked.
+func (t *envTarget) confirmUnset(names []string) error {
+	if len(names) == 0 || t.previews || !output.CanAsk(t.cmd) {
+		return nil
+	}
+	var record project.Record
+	if err := t.read(http.MethodGet, stackPath(t.stack, "record"), nil, &record); err != nil {
+		return err
+	}
+	losses := describeLosses(record.Variables, names)
+	if len(losses) == 0 {
+		return nil
+	}
+
+	for _, loss := range losses {
+		fmt.Fprintln(output.Wrapped(t.cmd.ErrOrStderr()), printable.Line(loss))
+	}
+	agreed, err := output.Confirm(t.cmd, "Unset anyway?")
+	if err == nil && !agreed {
+		return errors.New("nothing was changed")
+	}
+	return err
+}
+
+// describeLosses has a sentence for each of the names that is a deployed credential which the files still use.
+func describeLosses(deployed []project.Variable, names []string) (losses []string) {
+	for _, v := range deployed {
+		if v.IsCredential && len(v.IfUnset) > 0 && slices.Contains(names, v.Name) {
+			losses = append(losses, fmt.Sprintf("The Compose files still use the credential %s: %s.", v.Name, strings.Join(v.IfUnset, "; ")))
+		}
+	}
+	return slices.Compact(losses) // A key of two env files is listed twice.
 }
 
 func envSetCommand(c daemon.Client) *cobra.Command {
@@ -121,7 +160,7 @@ func (t *envTarget) set(change project.VariableChange) error {
 func envUnsetCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "unset [OPTIONS] NAME...", Short: "Remove variables, and roll that out", Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
-		Long: "Remove variables from the cluster." + rollsOut + exitCodes,
+		Long: "Remove variables from the cluster. On a terminal, it asks first if the Compose files still use a credential among them." + rollsOut + exitCodes,
 	}
 	target := envFlags(newRun(c, cmd).withStartFlags())
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return target.change(project.VariableChange{Unset: args}) }

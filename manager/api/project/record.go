@@ -64,6 +64,10 @@ type Variable struct {
 	Services []string `json:",omitempty"`
 	// ByOtherDeployer: it was set by somebody else than the caller, who is no admin and may have fewer grants.
 	ByOtherDeployer bool `json:",omitempty"`
+	// IsCredential: it is a deployed credential, which no VariableChange may set to an empty value.
+	IsCredential bool `json:",omitempty"`
+	// IfUnset says, for each place at which the stored files still use it, what that would get without it.
+	IfUnset []string `json:",omitempty"`
 }
 
 // MaxSource bounds a Source as JSON, in bytes.

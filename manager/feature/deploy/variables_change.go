@@ -155,6 +155,9 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*plan.Request, error)
 	if err := c.checkUnset(tx, *set); err != nil {
 		return nil, err
 	}
+	if err := c.checkEmptied(tx); err != nil {
+		return nil, err
+	}
 	if err := c.findRecipients(tx, *set); err != nil {
 		return nil, err
 	}

@@ -29,6 +29,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, ledger.Capture(tx, r.Ref), set))
+		describeLoss(tx, r.Ref, source, out.Variables)
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.OthersImages = othersImages(tx, r.Ref, source, review.UserOf(tx, r.Author))
 		out.PastBuilds = plan.PastBuilds(tx, r.Ref)

@@ -159,7 +159,7 @@ func TestChangesThatNeedNoDeploy(t *testing.T) {
 func TestValuesAreShownOnlyOnRequest(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
-		outcome := c.changeVariables(settingOf("COLOUR", "mauve"))
+		outcome := c.changeVariables(settingOf("COLOUR", "mauve-7"))
 		replacing := c.fromFiles("a", "old")
 		with(`"TaskTemplate":{"ContainerSpec":{"Env":["COLOUR=own"]}}`)(&replacing.Services[2])
 		for _, shown := range []any{
@@ -182,7 +182,8 @@ func TestRefusedChangesOfVariables(t *testing.T) {
 		c.refuses("variables", settingOf("A", string(make([]byte, maxVariableBytes+1))), "at most 100 KiB")
 		c.refuses("variables", project.VariableChange{Unset: make([]string, 5000)}, "5000 variables are named, but stack shop can store at most 1000")
 		c.refuses("variables", settingOf("COMPOSE_PROFILES", "preview"), "COMPOSE_PROFILES")
-		c.refuses("variables", settingOf("PASS", ""), "shop_key")
+		c.refuses("variables", settingOf("PASS", ""), "env unset")
+		c.refuses("variables", project.VariableChange{Unset: []string{"PASS"}}, "shop_key")
 		c.refuses("variables", project.VariableChange{Unset: []string{"PAS"}}, "no variable PAS")
 		c.must(c.call(post+"lock", "shop", project.Lock{}))
 		c.refuses("variables", settingOf("PASS", "new"), "locked")

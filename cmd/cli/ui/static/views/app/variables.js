@@ -51,9 +51,9 @@ function scopeCard(scope, variables) {
       From: v => (isFromFolder(v) ? muted('the last deploy') : withHostnames(v.Author)),
       Changed: v => time(v.Changed),
       Actions: v => [
-        mayChange && !isFromFolder(v) && button('Unset', () => askToUnset(scope, v.Name)),
+        mayChange && !isFromFolder(v) && button('Unset', () => askToUnset(scope, v)),
         button('Show', () => showValue(scope, v.Name)),
-        mayChange && button('Change', () => askToChange(scope, v.Name)),
+        mayChange && button('Change', () => askToChange(scope, v)),
       ],
     }));
 }
@@ -88,16 +88,19 @@ const askToAdd = scope => dialog(`Add variables for ${scope.name}`, () => change
   },
 }));
 
-/** @type {(scope: Scope, name: string) => void} */
-const askToChange = (scope, name) => dialog(`Change ${name} for ${scope.name}`, () => changeStep(scope, {
-  body: field('New value', 'value', {rows: 3, hint: 'Exactly as typed, with any line breaks. It may be empty.'}),
+/** @type {(scope: Scope, variable: project.Variable) => void} */
+const askToChange = (scope, {Name: name, IsCredential}) => dialog(`Change ${name} for ${scope.name}`, () => changeStep(scope, {
+  body: field('New value', 'value', {rows: 3, hint: `Exactly as typed, with any line breaks.${IsCredential ? '' : ' It may be empty.'}`}),
   verb: 'Save',
   changeOf: ({value}) => ({Set: {[name]: value.value}, Explicit: true}),
 }));
 
-/** @type {(scope: Scope, name: string) => void} */
-const askToUnset = (scope, name) => dialog(`Unset ${name} for ${scope.name}?`, () => changeStep(scope, {
-  body: h('p', 'Its value is deleted.'),
+/** @type {(scope: Scope, variable: project.Variable) => void} */
+const askToUnset = (scope, {Name: name, IfUnset = []}) => dialog(`Unset ${name} for ${scope.name}?`, () => changeStep(scope, {
+  body: [
+    h('p', 'Its value is deleted.'),
+    IfUnset.length > 0 && [h('p', 'The Compose files still use it:'), h('ul', IfUnset.map(effect => h('li', effect)))],
+  ],
   verb: 'Unset',
   danger: true,
   changeOf: () => ({Unset: [name]}),
