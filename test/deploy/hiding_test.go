@@ -27,13 +27,21 @@ secrets:
 		u.write("app.env", fmt.Sprintf("MAILER=marker-file%d\nREGION=eu%[1]d\n", n))
 		u.write("key.txt", fmt.Sprintf("marker-secret%d", n))
 	}
-	wantNoValueIn := func(line, out string) {
+	wantNoneOf := func(line, out string, values ...string) {
 		t.Helper()
-		for _, value := range []string{"marker-", "eu1", "eu2", "staging", "production"} {
+		for _, value := range values {
 			if strings.Contains(out, value) {
 				t.Errorf("%s shows %q:\n%s", line, value, out)
 			}
 		}
+	}
+	wantNoValueIn := func(line, out string) {
+		t.Helper()
+		wantNoneOf(line, out, "marker-", "eu1", "eu2", "staging", "production")
+	}
+	wantOnlyPlainWords := func(line string, wanted ...string) {
+		t.Helper()
+		wantNoneOf(line, u.run(line, 0, wanted...), "marker-", "eu1", "eu2")
 	}
 	wantNoValue := func(line string, wanted ...string) {
 		t.Helper()
@@ -45,15 +53,17 @@ secrets:
 
 	writeValues(2, "production")
 	u.run("skein plan --show-credentials "+shop, 0, "eu1 → eu2")
-	wantNoValue("BUILDKIT_PROGRESS=rawjson skein plan --format json "+shop, "(hidden, changed)")
-	wantNoValue("skein deploy " + shop)
-	wantNoValue("skein stack diff "+shop, "REGION: (hidden) → (hidden, changed)", "Args[2]: (hidden) → (hidden, changed)")
-	wantNoValue("skein service history "+shop+"_web --diff 1 2", "REGION=(hidden, changed)")
+	wantOnlyPlainWords("BUILDKIT_PROGRESS=rawjson skein plan --format json "+shop, "(hidden, changed)")
+	wantOnlyPlainWords("skein deploy " + shop)
+	wantOnlyPlainWords("skein stack diff "+shop, "MODE: staging → production", "REGION: (hidden) → (hidden, changed)", "Args[2]: (hidden) → (hidden, changed)")
+	wantOnlyPlainWords("skein service history "+shop+"_web --diff 1 2", "MODE=production", "REGION=(hidden, changed)")
 	wantNoValue("skein stack history " + shop)
 
 	u.run(fmt.Sprintf("skein user create --role read:%s %[1]s", shop), 0)
 	ofReader := "SKEIN_TOKEN=" + u.run("skein token create "+shop+" 2>/dev/null", 0) + " skein "
 	wantNoValue(ofReader + "service inspect " + shop + "_web")
+	wantNoValue(ofReader + "deploy inspect " + shop)
+	wantNoValueIn("a reader's diff", u.run(ofReader+"stack diff "+shop, 1))
 	wantNoValue(ofReader+"service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Args}}' "+shop+"_web", "[serve -n <hidden> --pepper=<hidden> --requirepass <hidden>]")
 
 	// The task prints the values of two secrets and of a variable, and a line of an uploaded file.

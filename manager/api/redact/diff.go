@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Diff has two versions of a spec, each as its values by path.
 type Diff struct{ Before, After map[string]string }
 
 // InDiff returns a function that hides the values, and whatever else looks like a credential, in a changed field. Its results still differ.
+// An entry of the environment stays if both its values are plain words.
 func (v *Values) InDiff(d Diff) func(path, before, after string) (string, string) {
 	older, newer := v.newVersion(d.Before), v.newVersion(d.After)
 	return func(path, before, after string) (string, string) {
@@ -25,6 +27,19 @@ func (v *Values) InDiff(d Diff) func(path, before, after string) (string, string
 		}
 		hiddenBefore := replace(before, append(inBefore, older.guess(path, before)...), Hidden)
 		hiddenAfter := replace(after, append(inAfter, newer.guess(path, after)...), Hidden)
+
+		showsBefore, showsAfter := older.isPlainEntry(path, before), newer.isPlainEntry(path, after)
+		if isSameField || before == "" || after == "" {
+			showsBefore = showsBefore && showsAfter
+			showsAfter = showsBefore
+		}
+		if showsBefore {
+			hiddenBefore = before
+		}
+		if showsAfter {
+			hiddenAfter = after
+		}
+
 		if hiddenBefore == hiddenAfter && before != after {
 			hiddenAfter = strings.ReplaceAll(hiddenAfter, Hidden, "(hidden, changed)")
 		}
@@ -37,10 +52,13 @@ type version struct {
 	values  *Values
 	fields  map[string]string
 	inWords map[string][]span // where values stand in the items of lists, by path
+	// guessed has the parts of all fields that look like credentials.
+	guessed func() map[string]bool
 }
 
 func (v *Values) newVersion(fields map[string]string) version {
-	side := version{v, fields, map[string][]span{}}
+	side := version{values: v, fields: fields, inWords: map[string][]span{}}
+	side.guessed = sync.OnceValue(side.guessInAllFields)
 	for path := range fields {
 		list, isFirst := strings.CutSuffix(path, "[0]")
 		if !isFirst {
@@ -80,6 +98,37 @@ func (s version) guess(path, value string) []span {
 		}
 	}
 	return guessInField(path, value)
+}
+
+func (s version) guessInAllFields() map[string]bool {
+	guessed := map[string]bool{}
+	for path, value := range s.fields {
+		for _, found := range s.guess(path, value) {
+			guessed[value[found.start:found.end]] = true
+		}
+	}
+	return guessed
+}
+
+// isPlainEntry reports whether a field is an entry of the environment that is absent or empty, or has a plain word that is no
+// credential anywhere else. An env_file may have PW=sunshine beside URL=pg://shop:sunshine@db.
+func (s version) isPlainEntry(path, text string) bool {
+	if text == "" {
+		return true
+	}
+	key := nameInEnv(path, text)
+	if key == "" {
+		return false
+	}
+
+	value := text
+	if strings.Contains(path, ".Env[") {
+		_, value, _ = strings.Cut(text, "=")
+	}
+	if value == "" || value == `""` {
+		return true
+	}
+	return s.values.isPlainAt(key, value) && len(s.values.find(value, freeText)) == 0 && !s.guessed()[value]
 }
 
 // isCredentialAfterFlag reports whether a word of a command is the value of the word before it, a flag such as --password.

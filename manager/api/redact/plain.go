@@ -35,6 +35,35 @@ func isPlainWord(variable, value string) bool {
 	return slices.ContainsFunc(plainKinds(), isOfKind) && !isHiddenWhole(variable, value)
 }
 
+// AddFeeder notes that the files put a variable into a key of some environment.
+func (v *Values) AddFeeder(key, variable string) {
+	if v.feeders == nil {
+		v.feeders = map[string]map[string]bool{}
+	}
+	if v.feeders[key] == nil {
+		v.feeders[key] = map[string]bool{}
+	}
+	v.feeders[key][variable] = true
+}
+
+// AddCredential notes that a variable is one by its place, as in a secret or a URL. No diff shows it, however plain it looks.
+func (v *Values) AddCredential(variable string) {
+	if v.credentials == nil {
+		v.credentials = map[string]bool{}
+	}
+	v.credentials[variable] = true
+}
+
+// isPlainAt is isPlainWord for a key of an environment. CODE: ${DB_PASSWORD} has a password, although the key does not say so.
+func (v *Values) isPlainAt(key, value string) bool {
+	for variable := range v.feeders[key] {
+		if v.credentials[variable] || isHiddenWhole(variable, value) {
+			return false
+		}
+	}
+	return !v.credentials[key] && isPlainWord(key, value)
+}
+
 // isIPAddress accepts an address with or without a port.
 func isIPAddress(text string) bool {
 	if _, err := netip.ParseAddr(text); err == nil {

@@ -36,8 +36,10 @@ type Values struct {
 	ofTasks []string // the passwords and secrets of tasks, which no public name excuses
 	finders *finders
 
-	variables      map[string]bool // the names of variables, which are public too
-	plainWords     map[string]bool // values of variables that were left out of Confidential
+	variables      map[string]bool            // the names of variables, which are public too
+	plainWords     map[string]bool            // values of variables that were left out of Confidential
+	feeders        map[string]map[string]bool // by the key of an environment, the variables that the files put there
+	credentials    map[string]bool            // the names of variables that are credentials by their places
 	templates      []Template
 	knownTemplates map[string]bool
 	shapes         map[Place][]shape

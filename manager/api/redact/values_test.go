@@ -102,8 +102,11 @@ func decode(t *testing.T, text string) (object map[string]any) {
 
 func TestValuesInDiffs(t *testing.T) {
 	for _, row := range []struct{ path, before, after, want string }{
-		{"C.Env.PIN", "1", "1234", "(hidden) → (hidden, changed)"},
-		{"C.Env[0]", "A=1", "PIN=1234", "A=1 → PIN=(hidden)"},
+		{"C.Env.PIN", "1", "1234", "1 → 1234"},
+		{"C.Env.PIN", "1", "12-34", "(hidden) → (hidden, changed)"},
+		{"C.Env[0]", "A=1", "PIN=12-34", "A=1 → PIN=(hidden)"},
+		{"C.Env[0]", "PIN=1", "PIN=2", "PIN=1 → PIN=2"},
+		{"C.Env.LEVEL", "verbose", "password", "(hidden) → (hidden, changed)"},
 		{"C.Args[0]", "-pliteral", "-predis-1", "(hidden) → -p(hidden)"},
 		{"C.Image", "web:v1", "web:v1.2.3", "web:v1 → web:v1.2.3"},
 		{"Labels.skein.routes", "old.test", "shop.test", "old.test → shop.test"},

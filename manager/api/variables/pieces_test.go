@@ -13,7 +13,7 @@ import (
 // hiddenBy returns values that know one use. The variable SET is one of "skein env set".
 func hiddenBy(use project.Use) *redact.Values {
 	values := &redact.Values{}
-	if template, isHidden := TemplateOf(use, map[string]string{"N": "1", "MODE": "prod"}, func(name string) bool { return name == "SET" }); isHidden {
+	if template, isHidden := TemplateOf(use, map[string]string{"N": "1", "V": "v1", "MODE": "prod"}, func(name string) bool { return name == "SET" }); isHidden {
 		values.AddTemplate(template)
 	}
 	return values
@@ -32,15 +32,16 @@ func TestPlansHideShortValuesByTheirPlace(t *testing.T) {
 		use               project.Use
 		path, value, want string
 	}{
-		{"a whole value", env("${N}"), "C.Env.A", "1", "(hidden)"},
-		{"in a history", env("${N}"), "C.Env[0]", "A=1", "A=(hidden)"},
+		{"a plain value", env("${N}"), "C.Env.A", "1", "1"},
+		{"a whole value", env("${V}"), "C.Env.A", "v1", "(hidden)"},
+		{"in a history", env("${V}"), "C.Env[0]", "A=v1", "A=(hidden)"},
 		{"a part", env("v1-${N}-1"), "C.Env.A", "v1-1-1", "v1-(hidden)-1"},
-		{"another key", env("${N}"), "C.Env.B", "1", "1"},
+		{"another key", env("${V}"), "C.Env.B", "v1", "v1"},
 		{"a default", env("${LEVEL:-info}"), "C.Env.A", "info", "info"},
 		{"a default beside a value", env("${LEVEL:-info}/${MODE}"), "C.Env.A", "info/prod", "info/(hidden)"},
 		{"any value of a variable that was set", env("a${SET}z"), "C.Env.A", "a77z", "a(hidden)z"},
-		{"an env file", project.Use{Kind: project.UseEnvFile, Object: "shop_web", Key: "A"}, "C.Env.A", "on", "(hidden)"},
-		{"the env file of another service", project.Use{Kind: project.UseEnvFile, Object: "shop_db", Key: "A"}, "C.Env.A", "on", "on"},
+		{"an env file", project.Use{Kind: project.UseEnvFile, Object: "shop_web", Key: "A"}, "C.Env.A", "eu1", "(hidden)"},
+		{"the env file of another service", project.Use{Kind: project.UseEnvFile, Object: "shop_db", Key: "A"}, "C.Env.A", "eu1", "eu1"},
 		{"a label", other("labels.a.b", "${N}"), "Labels.a.b", "1", "(hidden)"},
 		{"a label in a list", other("deploy.labels", "a=${N}"), "Labels.a", "1", "(hidden)"},
 		{"a count", other("deploy.replicas", "${N}"), "Mode.Replicated.Replicas", "1", "1"},

@@ -74,7 +74,7 @@ func TestAComparisonOfRevisionsHidesVariables(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
 		var numbers []uint64
-		for _, value := range []string{"quickfox", "sleepyfox"} {
+		for _, value := range []string{"quick-fox", "sleepy-fox"} {
 			c.changeVariables(settingFor("db", "MOTTO", value))
 			numbers = append(numbers, c.service("db").Revision)
 		}

@@ -2,6 +2,7 @@ package appvars
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -52,14 +53,38 @@ func ConfidentialInSpecs(tx store.ReadTx, stack string, next *project.Source, ch
 		values.AddWholeVariable("", name)
 	}
 
+	isKnown := map[string]bool{} // Most deploys repeat the uses of the one before.
 	for _, source := range sources {
 		for _, use := range source.Uses {
 			if template, isHidden := variables.TemplateOf(use, source.Values, func(name string) bool { return isSet[name] }); isHidden {
 				values.AddTemplate(template)
 			}
+			if id := fmt.Sprint(use.Kind, use.Key, use.Text); len(use.Text) > 0 && !isKnown[id] {
+				isKnown[id] = true
+				addPlaces(values, use)
+			}
 		}
 	}
 	return values
+}
+
+// addPlaces tells which keys of an environment a use feeds, and which variables it makes credentials. It tries a plain word in their
+// place, since no source has the values that "skein env" has set and replaced.
+func addPlaces(values *redact.Values, use project.Use) {
+	names := variables.NamesIn(use)
+	probes := map[string]string{}
+	for i, name := range names {
+		probes[name] = "probe" + string(rune('a'+i%26))
+	}
+
+	for _, name := range names {
+		if use.Kind == project.UseEnv {
+			values.AddFeeder(use.Key, name)
+		}
+		if variables.IsCredentialAt(use, name, probes) {
+			values.AddCredential(name)
+		}
+	}
 }
 
 func keptSources(tx store.ReadTx, stack string) (sources []sourceValues) {
