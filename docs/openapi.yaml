@@ -4705,6 +4705,16 @@ components:
         Changed:
           format: date-time
           type: string
+        IfUnset:
+          description: IfUnset says, for each place at which the stored files still use it, what that would get without it.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        IsCredential:
+          description: 'IsCredential: it is a deployed credential, which no VariableChange may set to an empty value.'
+          type: boolean
         Name:
           type: string
         Origin:
