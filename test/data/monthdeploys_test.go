@@ -52,6 +52,12 @@ var deployEvents = []deployEvent{
 		name:        "without-profile-flag",
 		lacksDotEnv: true,
 		kept:        environment{"REGION": "eu", "PASSWORD": "from-ci"},
+	},
+	{
+		name:        "profiles-of-the-shell",
+		lacksDotEnv: true,
+		shell:       environment{"COMPOSE_PROFILES": "jobs"},
+		kept:        environment{"REGION": "eu", "PASSWORD": "from-ci"},
 		removed:     "debugger",
 	},
 	{

@@ -64,7 +64,7 @@ configs: {menu: {content: tea}}
 	a.admin.run(t, "docker inspect -f {{.HostConfig.ShmSize}},{{.HostConfig.Memory}} "+web, 0, "3145728,268435456")
 	spec := func() string { return a.Must(0, "service", "inspect", "-f", "{{json .Spec}}", "cafe_web") }
 	before := spec()
-	cook.run(t, deploy+" --prune --resolve-image changed", 0, "Removing service cafe_debug")
+	cook.with("COMPOSE_PROFILES=").run(t, deploy+" --prune --resolve-image changed", 0, "Removing service cafe_debug")
 	if after := spec(); after != before {
 		t.Errorf("the same file gives another spec:\n%s%s", before, after)
 	}

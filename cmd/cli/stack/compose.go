@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"path/filepath"
-	"slices"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -40,12 +39,7 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 	m.tree, err = loader.LoadModelWithContext(ctx, m.details, func(o *loader.Options) {
 		o.SetProjectName(cmp.Or(loader.NormalizeProjectName(cmp.Or(name, filepath.Base(s.dir))), "stack"), name != "")
 		o.SkipNormalization, o.SkipResolveEnvironment, o.SkipInterpolation = true, true, raw
-		if o.Profiles = s.in.Profiles; len(o.Profiles) == 0 {
-			o.Profiles = splitProfiles(m.details.Environment[profilesVariable])
-		}
-		if s.preview != nil {
-			o.Profiles = append(slices.Clip(o.Profiles), previewProfile)
-		}
+		o.Profiles = s.enabledProfiles(m.details.Environment)
 		for _, f := range more {
 			f(o)
 		}
@@ -143,7 +137,10 @@ func (s *Source) loadProject(ctx context.Context, name string) (*types.Project, 
 	}
 	s.reading.profiles = m.options.Profiles
 	s.reading.cutCommands = findCutCommands(m.tree)
-	m.beforeEnvFiles = s.noteEnvFiles
+	m.beforeEnvFiles = func(p *types.Project) {
+		s.disableRememberedJobs(p, s.askedProfiles(m.details.Environment))
+		s.noteEnvFiles(p)
+	}
 	p, err := m.project()
 	return p, keys, err
 }

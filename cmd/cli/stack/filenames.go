@@ -71,6 +71,13 @@ func (s *Source) nameRepeatedFiles(w io.Writer) {
 		}
 	}
 
+	for _, profile := range repeated.profiles {
+		flags = append(flags, "--profile "+shellquote.Word(profile))
+	}
+	if len(repeated.profiles) > 0 {
+		flags = append(flags, "(without jobs and hooks; to enable no profile, set COMPOSE_PROFILES=)")
+	}
+
 	if len(flags) > 0 {
 		fmt.Fprintln(w, "As in the last deploy:", printable.Line(strings.Join(flags, " ")))
 	}

@@ -15,6 +15,8 @@ import (
 // repeated is what an Input has from the stack's record, and not from the command line.
 type repeated struct {
 	files, envFiles []string // from the root
+	// profiles are enabled without their jobs and hooks.
+	profiles []string
 	// missingEnvFiles are those of envFiles that cannot be read here.
 	missingEnvFiles []string
 	// outranked counts the Input's EnvFiles that come before a missing one, which may have overridden their values.
@@ -30,7 +32,7 @@ func (r repeated) isEmpty() bool { return len(r.files)+len(r.envFiles) == 0 }
 // Later returns a Source without files, for a stack whose name is known. Recall finds them.
 func Later(in Input) *Source { return &Source{in: in, typed: in} }
 
-// Recall fetches the stack's record, and fills in each of -f and --env-file that the user has left out. It comes before Prepare,
+// Recall fetches the stack's record, and fills in each of -f, --env-file and --profile that the user has left out. It comes before Prepare,
 // which gets the same record from o.
 func (s *Source) Recall(o *Options) error {
 	if err := o.check(); err != nil {
@@ -40,6 +42,9 @@ func (s *Source) Recall(o *Options) error {
 	record, err := o.Record()
 	if err == nil {
 		err = s.recall(orZero(record.Source))
+	}
+	if err == nil {
+		err = s.recallProfiles(*record)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", err, o.Name)

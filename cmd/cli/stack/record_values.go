@@ -33,6 +33,7 @@ func (s *Source) recordValues(stack *Stack) {
 	}
 	source.Origins = s.origins(stack)
 	s.recordProfiles(source)
+	s.recordRememberedProfiles(source)
 	for name, value := range sorted(source.Values) {
 		// The leader compares these with its record, which lacks a value that was set with "service update".
 		recorded, isRecorded := s.app.deployedFrom.Values[name]

@@ -28,6 +28,9 @@ func (tm *team) deployFrom(from checkout, file string) string {
 	}
 	inDir(tm.T, files...)
 	source := must(Open(Input{Files: []string{"a.yml"}, Env: strings.Fields(from.shell), Profiles: strings.Fields(from.profiles), Reader: readerCompose}))
+	if err := source.recallProfiles(tm.record); err != nil {
+		tm.Fatal(err)
+	}
 	if from.webUI {
 		var err error
 		deployed := &deployedApp{record: &tm.record, services: tm.cluster.deployed("app")}
@@ -113,15 +116,14 @@ func TestWhichProfilesAreKept(t *testing.T) {
 		deploys []checkout
 		want    string
 	}{
-		"no .env":               {[]checkout{{dotEnv: jobs}, {}, {}}, "app_worker"},
-		"older record":          {[]checkout{{dotEnv: jobs, older: true}, {}}, "app_worker"},
-		"web UI":                {[]checkout{{dotEnv: jobs}, {webUI: true}, {webUI: true, shell: jobs}, {}}, "app_worker"},
-		"flag beside .env":      {[]checkout{{dotEnv: jobs, profiles: "jobs debug"}, {}}, "app_worker"},
-		"flag":                  {[]checkout{{profiles: "jobs"}, {}}, "!app_worker"},
-		"flag, then the web UI": {[]checkout{{profiles: "jobs"}, {webUI: true, shell: jobs}, {}}, "!app_worker"},
-		"shell":                 {[]checkout{{shell: jobs}, {}}, "!app_worker"},
-		".env drops it":         {[]checkout{{dotEnv: jobs}, {dotEnv: "A=a"}}, "!app_worker"},
-		"blanked":               {[]checkout{{dotEnv: jobs}, {shell: "COMPOSE_PROFILES="}, {}}, "!app_worker"},
+		"no .env":                {[]checkout{{dotEnv: jobs}, {}, {}}, "app_worker"},
+		"older record":           {[]checkout{{dotEnv: jobs, older: true}, {}}, "app_worker"},
+		"web UI":                 {[]checkout{{dotEnv: jobs}, {webUI: true}, {webUI: true, shell: jobs}, {}}, "app_worker"},
+		"flag beside .env":       {[]checkout{{dotEnv: jobs, profiles: "jobs"}, {shell: jobs}, {}}, "app_worker"},
+		"shell, then the web UI": {[]checkout{{shell: jobs}, {webUI: true, shell: jobs}, {}}, "!app_worker"},
+		"shell":                  {[]checkout{{shell: jobs}, {}}, "!app_worker"},
+		".env drops it":          {[]checkout{{dotEnv: jobs}, {dotEnv: "A=a"}}, "!app_worker"},
+		"blanked":                {[]checkout{{dotEnv: jobs}, {shell: "COMPOSE_PROFILES="}, {}}, "!app_worker"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tm, got := newTeam(t), ""

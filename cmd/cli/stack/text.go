@@ -106,6 +106,9 @@ func (t Text) load(ctx context.Context, name string, deployed *deployedApp) (*So
 	// With vars no .env is read.
 	s := &Source{in: Input{Env: t.Variables, Reader: readerCompose}, dir: "/", files: files, located: files, vars: types.Mapping{}, edited: deployed}
 	s.useRecord(deployed.record)
+	if err := s.recallProfiles(s.app.Record); err != nil {
+		return nil, nil, err
+	}
 	m, err := s.loadModel(ctx, name, false)
 	if err != nil {
 		return nil, nil, stackfile.Locate(files, err)

@@ -83,6 +83,7 @@ type Source struct {
 	Values map[string]string `json:",omitempty"`
 	Uses   []Use             `json:",omitempty"`
 	// Origins says where Values came from, as far as that is known. It is nil if the client does not say.
+	// It also has "--profile=NAME" for each of Profiles that the stack remembers.
 	Origins map[string]ValueOrigin `json:",omitzero"`
 	// Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
 	Built, ReadsDotEnv []string `json:",omitempty"`
@@ -133,6 +134,8 @@ const (
 	ValueFromShell ValueOrigin = "shell"
 	// ValueForOneDeploy is from the shell, and only hooks or one-off jobs use it. It is stored so that it can be hidden, and no deploy keeps it.
 	ValueForOneDeploy ValueOrigin = "shell-once"
+	// ValueFromFlag marks a profile that --profile has named, and that later deploys repeat.
+	ValueFromFlag ValueOrigin = "flag"
 )
 
 // SourceFile is a Compose file, before its variables are replaced.
