@@ -53,6 +53,8 @@ type session struct {
 	connector *connector    // nil before the first use, and for a daemon that is dialled directly
 	guard     *contextGuard // nil unless DOCKER_CONTEXT may mislead the user
 	versions  versionCheck
+
+	usesCurrentContext bool // no flag or variable names a daemon
 }
 
 // SetScope limits which daemons of a context are used. It must come before the client's first use.
@@ -84,8 +86,8 @@ func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, opti
 	if options.ConfigDir != "" {
 		config.SetDir(options.ConfigDir)
 	}
-	usesCurrentContext := len(options.Hosts) == 0 && cmp.Or(options.Context, os.Getenv("SKEIN_HOST"), os.Getenv("DOCKER_HOST")) == ""
-	if usesCurrentContext {
+	s.usesCurrentContext = len(options.Hosts) == 0 && cmp.Or(options.Context, os.Getenv("SKEIN_HOST"), os.Getenv("DOCKER_HOST")) == ""
+	if s.usesCurrentContext {
 		options.Context = CurrentContext()
 	}
 	host, err := chooseHost(options.Hosts, options.Context, os.Getenv)
@@ -100,7 +102,7 @@ func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, opti
 		return err
 	}
 
-	if usesCurrentContext {
+	if s.usesCurrentContext {
 		s.guard, err = guardContext(cmd, docker)
 		if err != nil {
 			return err

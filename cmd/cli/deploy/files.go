@@ -33,7 +33,7 @@ type files struct {
 func readerFlags(cmd *cobra.Command) *files {
 	f, fs := &files{}, cmd.Flags()
 	fs.StringArrayVar(&f.in.EnvFiles, "env-file", nil, `File with variables for the Compose files (default: as at the stack's last deploy, or ".env")`)
-	fs.StringArrayVar(&f.in.Profiles, "profile", nil, "Enable a profile")
+	fs.StringArrayVar(&f.in.Profiles, "profile", nil, "Enable a profile (default: as at the stack's last deploy, without jobs and hooks)")
 	fs.StringVar(&f.in.Reader, "reader", "", `Read the files as "compose" up or as "docker" stack deploy does (default: as at the stack's last deploy)`)
 	return f
 }
@@ -92,7 +92,7 @@ func (f *files) openToDeploy(r *run, args []string) (*stack.Source, error) {
 		f.Preview, err = f.preview.open(r, f.Name)
 	}
 	if err == nil && f.Preview == nil {
-		r.started = func() { r.rememberName(source, f.Name) }
+		r.started = func() { r.rememberDeploy(source, f.Name) }
 	}
 	return source, err
 }
@@ -110,6 +110,11 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	r.connect(&f.Options)
 	if err := source.Recall(&f.Options); err != nil {
 		return p, err
+	}
+	if mode != stack.BuildForPlan && f.Preview == nil {
+		if err := r.confirmSecondCluster(source, f.Name); err != nil {
+			return p, err
+		}
 	}
 	ofName, err := r.nameRisks(f.Name, source)
 	if err != nil {

@@ -71,13 +71,16 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err := source.Recall(&o); err != nil {
 		return err
 	}
+	if err := r.confirmSecondCluster(source, o.Name); err != nil {
+		return err
+	}
 	o.RefuseRisks = r.refuseRisks(o.Allow)
 	d, err := stack.Prepare(ctx, docker, source, o)
 	if err != nil {
 		return err
 	}
 	r.printNotices(d.Notices())
-	r.rememberName(source, o.Name)
+	r.rememberDeploy(source, o.Name)
 	p, err := d.Project(ctx)
 	if err != nil {
 		return err
