@@ -35,6 +35,8 @@ func TestAStackShowsItsCommitAndFiles(t *testing.T) {
 	u.run("skein status $NAME", 0, "Live commit: "+second)
 	u.run("skein stack history $NAME", 0, "COMMIT", first+" Add a cart", second)
 
+	u.run("git clone -q app old && cd old && git checkout -q "+first+" && skein plan $NAME", 0, "→ "+first+" Add a cart", first+" is older than the live commit")
+
 	u.run("cd app && echo '    entrypoint: [/missing]' >>compose.yaml && "+commit+"'Break the start' && skein deploy $NAME", 2)
 	u.run("skein deploy inspect $NAME", 0, `"Subject": "Break the start"`)
 	u.run("skein status $NAME", 0, "Live commit: "+second)

@@ -24,6 +24,7 @@ func (r *run) printPlan(w io.Writer, p project.Plan) {
 		r.warn([]string{"warning: this plan removes services, and " + printable.Line(r.otherFiles)})
 	}
 
+	printCommits(w, p.Commits)
 	if !r.verbose {
 		r.printBriefPlan(w, p)
 		return

@@ -49,7 +49,8 @@ func (r *run) plan(stack string, p project.Project) (project.Plan, error) {
 		r.unsaved = unsavedDatabases(p, plan.Volumes)
 	}
 
-	for _, notice := range r.noticesOfFiles {
+	plan.Commits.IsOlder = r.deployment.DeploysOlderCommit(r.cmd.Context(), plan.Commits)
+	for _, notice := range slices.Concat(r.noticesOfFiles, olderCommitNotices(plan.Commits)) {
 		plan.Notices = append(plan.Notices, notice)
 		plan.Warnings = append(plan.Warnings, notice.Text)
 	}

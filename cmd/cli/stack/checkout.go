@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -143,6 +144,20 @@ func (g *checkouts) committedText(ctx context.Context, dir, file string) (string
 
 	text, _ := c.run(ctx, "cat-file", "--filters", "HEAD:"+name) // It fails for a file that was added since the commit.
 	return text, nil
+}
+
+// commitID matches nothing that git could take for an option. The ids of a plan are what other clients have sent.
+var commitID = regexp.MustCompile(`^[0-9a-f]{40,64}$`)
+
+// commonAncestor returns the last commit that two commits of a folder's checkout share. It is "" if Git does not know one.
+func (g *checkouts) commonAncestor(ctx context.Context, dir, a, b string) string {
+	c := g.of(ctx, withoutLinks(dir))
+	if c == nil || !commitID.MatchString(a) || !commitID.MatchString(b) {
+		return ""
+	}
+
+	out, _ := c.run(ctx, "merge-base", a, b)
+	return strings.TrimSpace(out)
 }
 
 // ignoredAmong returns those of the project's files that Git ignores. A tracked file is never ignored.
@@ -369,6 +384,8 @@ func (c *gitCheckout) run(ctx context.Context, args ...string) (string, error) {
 		name, _, _ := strings.Cut(v, "=")
 		return name == "GIT_DIR" || name == "GIT_WORK_TREE" || name == "GIT_INDEX_FILE"
 	})
+	// A partial clone would ask its server for a commit that it lacks, and may wait for a password.
+	cmd.Env = append(cmd.Env, "GIT_NO_LAZY_FETCH=1")
 
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {

@@ -39,6 +39,22 @@ func (s *Source) commit(stack *Stack) project.Commit {
 	return deployed.Commit
 }
 
+// DeploysOlderCommit reports whether the new commit of a plan came before the live one. Where Git cannot tell, as in a shallow clone or
+// for two branches, the managers' answer stands.
+func (d *Deployment) DeploysOlderCommit(ctx context.Context, change project.CommitChange) bool {
+	if change.New.ID == "" {
+		return false
+	}
+
+	switch d.stack.git.commonAncestor(ctx, d.stack.dir, change.Live.ID, change.New.ID) {
+	case change.New.ID:
+		return true
+	case change.Live.ID:
+		return false
+	}
+	return change.IsOlder
+}
+
 // commitOf judges the project in dir, together with the folders of the checkout that it builds. To record a commit is no rule, so a
 // failure of Git stops nothing. c may be nil.
 func commitOf(ctx context.Context, c *gitCheckout, dir string, buildFolders, localOnly []string) project.Commit {
@@ -56,6 +72,7 @@ func commitOf(ctx context.Context, c *gitCheckout, dir string, buildFolders, loc
 
 	// deploy/compose.yaml has its code in "..". That is known only now that the files are read.
 	outside := slices.DeleteFunc(buildFolders, func(folder string) bool { return isInFolder(dir, folder) || !isInFolder(c.top, folder) })
+	outside = slices.Compact(slices.Sorted(slices.Values(outside)))
 	if commit.Dirty || len(outside) == 0 {
 		return commit
 	}

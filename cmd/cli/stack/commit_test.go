@@ -96,3 +96,33 @@ func TestCommitOfAnEditInTheWebUI(t *testing.T) {
 		})
 	}
 }
+
+func TestWhichCommitIsOlder(t *testing.T) {
+	writeTree(t, map[string]string{"a": "a"})
+	const commit = "git commit -q --allow-empty -m "
+	ids := strings.Fields(runScript(t, "git init -q; "+commit+"first; git branch fix; "+commit+"second; git rev-parse HEAD~ HEAD; "+
+		"git checkout -q fix; "+commit+"fix; git rev-parse HEAD"))
+	first, second, fix, unknown := ids[0], ids[1], ids[2], strings.Repeat("1", 40)
+
+	tests := []struct {
+		name, live, next   string
+		byHistory, isOlder bool
+	}{
+		{name: "its parent", live: second, next: first, isOlder: true},
+		{name: "its child, which was live before", live: first, next: second, byHistory: true},
+		{name: "another branch", live: second, next: fix},
+		{name: "a branch that was live before", live: second, next: fix, byHistory: true, isOlder: true},
+		{name: "a shallow clone", live: unknown, next: first},
+		{name: "one that was live before", live: unknown, next: first, byHistory: true, isOlder: true},
+		{name: "an option as an id", live: "--octopus", next: first},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d := &Deployment{stack: (&Source{dir: must(os.Getwd())}).newStack("shop")}
+			change := project.CommitChange{Live: project.Commit{ID: test.live}, New: project.Commit{ID: test.next}, IsOlder: test.byHistory}
+			if got := d.DeploysOlderCommit(t.Context(), change); got != test.isOlder {
+				t.Errorf("got %v, want %v", got, test.isOlder)
+			}
+		})
+	}
+}

@@ -31,3 +31,10 @@ func (c Commit) Short() string {
 	}
 	return short
 }
+
+// CommitChange names the commit that a deploy would replace, and the one that it brings.
+type CommitChange struct {
+	Live, New Commit
+	// IsOlder: New came before Live. Managers know that only from the stack's history, so a client with both commits asks Git.
+	IsOlder bool `json:",omitempty"`
+}

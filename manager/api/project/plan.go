@@ -29,6 +29,8 @@ type Plan struct {
 	Rollout string `json:",omitempty"`
 	// WaitForAnonymous lists the services whose tasks wait for what they write to anonymous volumes, other than caches.
 	WaitForAnonymous []string `json:",omitempty"`
+	// Commits is set if the live commit and the new one are both known, and differ. It is no part of Digest.
+	Commits CommitChange `json:",omitzero"`
 }
 
 // Change is what happens to one object.

@@ -25,6 +25,22 @@ func LiveCommit(tx store.ReadTx, stack string) project.Commit {
 	return deployed
 }
 
+// WasLiveBefore reports whether a stack has run a commit before it first ran another one. Only the first times count: after A, B and a
+// return to A, the commit B is still the newer one.
+func WasLiveBefore(tx store.ReadTx, stack string, commit, other project.Commit) bool {
+	wasLive := false
+	for _, rec := range slices.Backward(History(tx, stack)) {
+		if rec.Commit.ID == other.ID {
+			// A rollback brings a commit whose own deploy has left the history.
+			return wasLive && rec.Source != project.FromRollback
+		}
+		if rec.Commit.ID == commit.ID && rec.State == project.Succeeded {
+			wasLive = true
+		}
+	}
+	return false
+}
+
 // commitInForce takes a stack's deploys, the newest first. One that is in progress does not count yet.
 func commitInForce(deploys []*Record) project.Commit {
 	rolledBackLater := false

@@ -66,6 +66,12 @@ func (m *Maker) Show(ctx context.Context, r feature.Request, req *Request) (proj
 		return project.Plan{}, err
 	}
 	m.warnOfMemory(ctx, p)
+
+	// In the planner's copy, the planned services would pass for updates by hand, which end the live commit.
+	if err := m.Store.View(func(tx store.ReadTx) { p.plan.Commits = p.commitChange(tx) }); err != nil {
+		return project.Plan{}, err
+	}
+
 	files := p.files()
 	p.view(func(tx store.ReadTx) {
 		Summarize(p.plan.Changes, p.before, p.target, files, ValuesToHide(r, req.confidentialInSpecs(tx)))
