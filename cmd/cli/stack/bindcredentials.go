@@ -23,7 +23,10 @@ func (s *Stack) findBoundCredentials(ctx context.Context) {
 		}
 
 		// The bind of a file finds that file as ".". To take a file from the tasks would restart them, and the app may load it.
-		candidates := s.findCandidates(source, func(name string) bool { return name != "." && !s.wasUploadedWith(source, name) })
+		// All of .git is left out as clutter.
+		candidates := s.findCandidates(source, func(name string) bool {
+			return name != "." && !isInGitFolder(name) && !s.wasUploadedWith(source, name)
+		})
 		bound.credentials, bound.unjudged = s.credentialsAmong(ctx, source, candidates)
 
 		// A folder that has nothing else is bound for the sake of these files.
@@ -93,8 +96,12 @@ func (d *Deployment) noteLeftOutCredentials(b project.Bind) {
 		}
 
 		file := s.projectPath(filepath.Join(b.Source, name))
-		text := fmt.Sprintf(`%s has credentials, so it is not uploaded with its folder. If %s reads that file, bind it by itself: "%[1]s:%[3]s:ro"`,
-			file, bound.uses[i].service, path.Join(bound.uses[i].target, name))
+		reason := "has credentials"
+		if kindByName(name) == dumpFile {
+			reason = "may be a database dump"
+		}
+		text := fmt.Sprintf(`%s %s, so it is not uploaded with its folder. If %s reads that file, bind it by itself: "%[1]s:%[4]s:ro"`,
+			file, reason, bound.uses[i].service, path.Join(bound.uses[i].target, name))
 		if d.shows(text) {
 			s.notices = append(s.notices, project.PlanNotice{Severity: project.Informs, Text: text})
 		}

@@ -45,6 +45,7 @@ type build struct {
 	named   bool              // the service has the key image
 
 	secretFiles []string // the paths of those secrets that are files
+	leftOut     []string // see leaveOutDatabases
 
 	pullPolicy string // as the files have it
 }
@@ -159,7 +160,7 @@ func (d *Deployment) build(ctx context.Context, source *Source, b build) error {
 		}
 	}
 	b.Credentials, b.Header = daemon.Logins(d.cli.ConfigFile()), map[string][]string{project.StackHeader: {d.Name}}
-	b.SkipDir = isSpareFolder
+	b.SkipDir = b.skipsDir
 	b.FindCredentials = d.stack.credentialFinder(ctx)
 
 	hider := buildHider{d.confidentialInBuild(source, b), d}

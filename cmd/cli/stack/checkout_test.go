@@ -103,13 +103,14 @@ func TestGitRunsAsOftenForManyFilesAsForOne(t *testing.T) {
 	git := must(exec.LookPath("git"))
 	for _, size := range []int{1, 10} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			files := map[string]string{"compose.override.yaml": "services: {}", "compose.yaml": "services:\n", ".env": "A=1"}
+			files := map[string]string{"compose.override.yaml": "services: {}", "compose.yaml": "services:\n", ".env": "A=1", "Dockerfile": "FROM os"}
 			for i := range size {
 				for _, name := range []string{"%d.vars", "rw%d/a", "ro%d/a", "ro%d/.env", "app%d/Dockerfile", "app%d/.env"} {
 					files[fmt.Sprintf(name, i)] = "A=1"
 				}
 				files["compose.yaml"] += fmt.Sprintf("  s%d: {build: app%[1]d, env_file: %[1]d.vars, volumes: [./rw%[1]d:/rw, './ro%[1]d:/ro:ro']}\n", i)
 			}
+			files["compose.yaml"] += "  whole: {build: .}\n"
 			writeTree(t, files)
 			runScript(t, "git init -q; git add .; git commit -qm shop")
 
@@ -121,7 +122,7 @@ func TestGitRunsAsOftenForManyFilesAsForOne(t *testing.T) {
 			t.Setenv("PATH", bin)
 
 			d, err := gitDeploy{}.prepare(t)
-			if err != nil || d.stack.source.Commit.ID == "" || len(d.built) != size {
+			if err != nil || d.stack.source.Commit.ID == "" || len(d.built) != size+1 {
 				t.Fatalf("got the error %v, or no commit and images", err)
 			}
 			if calls := string(must(os.ReadFile(filepath.Join(bin, "calls")))); strings.Count(calls, "\n") != 3 {

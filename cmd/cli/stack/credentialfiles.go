@@ -19,7 +19,7 @@ import (
 )
 
 // candidateFinder returns Stack.findCandidates.
-func (s *Source) candidateFinder(stack *Stack) builder.CredentialFinder {
+func (s *Source) candidateFinder(ctx context.Context, stack *Stack) builder.CredentialFinder {
 	// To list them parses the Compose files, and each bind and each build asks.
 	ofProject := sync.OnceValue(func() []string { return s.credentialFilesOfProject(stack) })
 
@@ -29,7 +29,7 @@ func (s *Source) candidateFinder(stack *Stack) builder.CredentialFinder {
 		}
 
 		folder = withoutLinks(folder)
-		for _, file := range possibleCredentialFiles(ofProject(), folder) {
+		for _, file := range slices.Concat(possibleCredentialFiles(ofProject(), folder), s.usualCredentialFiles(ctx, folder)) {
 			name, isInside := pathWithin(folder, file)
 			if isInside && hasContent(file) && matters(name) {
 				names = append(names, name)

@@ -27,7 +27,7 @@ func readForDeploy(t *testing.T, text string) *Stack {
 	}})
 
 	s := must(source.ReadCompose(t.Context(), "shop"))
-	s.findCandidates = source.candidateFinder(s)
+	s.findCandidates = source.candidateFinder(t.Context(), s)
 	return s
 }
 

@@ -153,7 +153,8 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	d.printLoaderWarnings(notices, err != nil)
 	if err == nil {
-		d.stack.findCandidates = source.candidateFinder(d.stack)
+		d.stack.findCandidates = source.candidateFinder(ctx, d.stack)
+		d.stack.databaseFolders = d.stack.findDatabaseFolders()
 		d.stack.dropPulledBuilds()
 		err = cmp.Or(d.pullWithoutDockerfile(ctx), d.addBinds(ctx, source))
 		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
@@ -196,6 +197,9 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	d.judgeFirstBuilds()
 	builds := d.stack.orderBuilds()
 	fmt.Fprint(notices, stackfile.Format(d.shownOf(slices.Concat(d.stack.warnings, d.stack.missingValues))))
+	if d.ImagesFrom == "" {
+		d.leaveOutDatabases(ctx, builds, notices)
+	}
 	d.addAliasNotices()
 	d.recordRemarks()
 

@@ -46,6 +46,8 @@ type Stack struct {
 	git *checkouts // the Source's
 	// findCandidates finds the files that are credential files unless Git tracks them. It is set for a deploy.
 	findCandidates builder.CredentialFinder
+	// databaseFolders is set for a deploy: see findDatabaseFolders.
+	databaseFolders map[string]string
 
 	dependsOn map[string]map[string]string // conditions
 	builds    map[string]build

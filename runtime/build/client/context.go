@@ -83,7 +83,7 @@ func orEmpty(r io.Reader) io.Reader {
 // sources collects the directories that the session serves.
 type sources struct {
 	opt     *client.SolveOpt
-	skipDir func(name string) bool
+	skipDir func(path string) bool
 }
 
 func (s *sources) dir(name, path string) error {
@@ -92,7 +92,7 @@ func (s *sources) dir(name, path string) error {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	if s.skipDir != nil {
-		fs = skippingFS{FS: fs, skipDir: s.skipDir}
+		fs = skippingFS{FS: fs, root: path, skipDir: s.skipDir}
 	}
 	s.opt.LocalMounts[name] = fs
 	return nil

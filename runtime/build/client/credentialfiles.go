@@ -53,12 +53,29 @@ type CredentialsError []CredentialFile
 
 func (e CredentialsError) Error() string {
 	lines := []string{"the image would contain credentials, which everyone who can run or pull it could read:"}
-	for _, file := range e {
+	if len(e) == 1 {
 		lines = append(lines, fmt.Sprintf(`  %s is in the image as %q. Add a line to %s: "%[1]s" drops it, and "!%[1]s" keeps it.`,
-			file.Name, file.InImage, fromWorkingDirectory(file.IgnoreFile)))
+			e[0].Name, e[0].InImage, fromWorkingDirectory(e[0].IgnoreFile)))
+	} else {
+		lines = append(lines, e.describeSeveral()...)
 	}
 	lines = append(lines, "If earlier images have such a file, rotate the credentials in it.")
 	return strings.Join(lines, "\n")
+}
+
+// describeSeveral ends with lines that can be pasted into each ignore file.
+func (e CredentialsError) describeSeveral() (lines []string) {
+	byIgnoreFile := map[string][]string{}
+	for _, file := range e {
+		lines = append(lines, fmt.Sprintf("  %s is in the image as %q.", file.Name, file.InImage))
+		byIgnoreFile[file.IgnoreFile] = append(byIgnoreFile[file.IgnoreFile], "  "+file.Name)
+	}
+
+	for _, ignoreFile := range slices.Sorted(maps.Keys(byIgnoreFile)) {
+		lines = append(lines, fmt.Sprintf(`Add these lines to %s. To keep a file in the image, begin its line with "!":`, fromWorkingDirectory(ignoreFile)))
+		lines = append(lines, byIgnoreFile[ignoreFile]...)
+	}
+	return lines
 }
 
 func fromWorkingDirectory(file string) string {
@@ -90,14 +107,14 @@ func withCredentialFiles(ctx context.Context, o Options, opt client.SolveOpt) (c
 	var files []CredentialFile
 	for _, folder := range localContexts(o, func() []byte { return servedDockerfile(opt) }) {
 		for _, name := range o.FindCredentials(folder.path, folder.mayLeak) {
-			content, err := os.ReadFile(filepath.Join(folder.path, name))
+			file, err := folder.describe(name)
 			if os.IsPermission(err) {
 				continue // The build cannot read it either.
 			}
 			if err != nil {
 				return nil, err
 			}
-			files = append(files, CredentialFile{Name: name, IgnoreFile: folder.ignoreFile, Size: int64(len(content)), Digest: digest.FromBytes(content)})
+			files = append(files, file)
 		}
 	}
 	if len(files) == 0 {
@@ -108,12 +125,42 @@ func withCredentialFiles(ctx context.Context, o Options, opt client.SolveOpt) (c
 	return metadata.AppendToOutgoingContext(ctx, CredentialFilesKey, string(text)), err
 }
 
-// CredentialFilesByContext returns, without a build, each local context with what FindCredentials would find there. It may read Stdin.
-func (o Options) CredentialFilesByContext() iter.Seq2[string, []string] {
-	readText := sync.OnceValue(func() []byte {
+// describe does not hold the file in memory, since a dump may have gigabytes.
+func (c localContext) describe(name string) (CredentialFile, error) {
+	file, err := os.Open(filepath.Join(c.path, name))
+	if err != nil {
+		return CredentialFile{}, err
+	}
+	defer file.Close()
+
+	digester := digest.Canonical.Digester()
+	size, err := io.Copy(digester.Hash(), file)
+	return CredentialFile{Name: name, IgnoreFile: c.ignoreFile, Size: size, Digest: digester.Digest()}, err
+}
+
+// dockerfileReader returns a function that reads the Dockerfile once, which may be Stdin.
+func (o Options) dockerfileReader() func() []byte {
+	return sync.OnceValue(func() []byte {
 		_, text, _ := readDockerfile(cmp.Or(o.Dockerfile, filepath.Join(o.Context, "Dockerfile")), o.Stdin) // The build reports an error.
 		return text
 	})
+}
+
+// SendsUnasked reports whether a build gets a directory below one of its contexts, although its user has not said that the image is meant
+// to have it. It may read Stdin.
+func (o Options) SendsUnasked(dir string) bool {
+	for _, folder := range localContexts(o, o.dockerfileReader()) {
+		name, err := filepath.Rel(folder.path, dir)
+		if err == nil && name != "." && filepath.IsLocal(name) && folder.getsUnasked(filepath.ToSlash(name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// CredentialFilesByContext returns, without a build, each local context with what FindCredentials would find there. It may read Stdin.
+func (o Options) CredentialFilesByContext() iter.Seq2[string, []string] {
+	readText := o.dockerfileReader()
 
 	return func(yield func(string, []string) bool) {
 		for _, folder := range localContexts(o, readText) {
@@ -164,10 +211,12 @@ func servedDockerfile(opt client.SolveOpt) []byte {
 
 // mayLeak reports whether the build gets the content of a file, and its user has not said that the image is meant to have it.
 func (c localContext) mayLeak(name string) bool {
-	if info, err := os.Lstat(filepath.Join(c.path, name)); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
+	info, err := os.Lstat(filepath.Join(c.path, name))
+	return err == nil && info.Mode().IsRegular() && c.getsUnasked(name)
+}
 
+// getsUnasked reports whether neither the ignore file nor the Dockerfile decides about a file or directory.
+func (c localContext) getsUnasked(name string) bool {
 	// The build reports what is wrong with the ignore file.
 	text, _ := readIgnoreFile(c.ignoreFile)
 	patterns, _ := ignorefile.ReadAll(bytes.NewReader(text))
@@ -180,6 +229,6 @@ func (c localContext) mayLeak(name string) bool {
 		if step.From != "" { // Another stage may have the file in any folder.
 			return path.Base(step.Source) == path.Base(name)
 		}
-		return c.isMain && step.Source == name
+		return c.isMain && strings.HasPrefix(step.Source+"/", name+"/")
 	})
 }

@@ -24,8 +24,8 @@ type Options struct {
 	Stdin      io.Reader
 	// Contexts are further ones by name: directories, URLs, or images as docker-image://NAME.
 	Contexts map[string]string
-	// SkipDir, if set, says by their base names which directories are left out of all local contexts.
-	SkipDir func(name string) bool `json:"-"`
+	// SkipDir, if set, says by their paths, which begin with that of their context, which directories are left out of all local contexts.
+	SkipDir func(path string) bool `json:"-"`
 	// FindCredentials, if set, names the files of local contexts that must not be in the image. The build then fails with a CredentialsError.
 	FindCredentials CredentialFinder `json:"-"`
 
