@@ -3450,6 +3450,17 @@ components:
         Subject:
           type: string
       type: object
+    project.CommitChange:
+      description: CommitChange names the commit that a deploy would replace, and the one that it brings.
+      properties:
+        IsOlder:
+          description: 'IsOlder: New came before Live. Managers know that only from the stack''s history, so a client with both commits asks Git.'
+          type: boolean
+        Live:
+          $ref: '#/components/schemas/project.Commit'
+        New:
+          $ref: '#/components/schemas/project.Commit'
+      type: object
     project.Deploy:
       description: Deploy is one attempt to change a stack, and a revision in its history.
       properties:
@@ -3752,6 +3763,9 @@ components:
           type:
             - array
             - "null"
+        Commits:
+          $ref: '#/components/schemas/project.CommitChange'
+          description: Commits is set if the live commit and the new one are both known, and differ. It is no part of Digest.
         Digest:
           description: 'Digest stands for the project and the plan: see Options.Plan.'
           type: string
@@ -4411,7 +4425,7 @@ components:
         Origins:
           additionalProperties:
             type: string
-          description: Origins says where Values came from, as far as that is known. It is nil if the client does not say.
+          description: Origins says where Values came from, as far as that is known. It is nil if the client does not say. It also has "--profile=NAME" for each of Profiles that the stack remembers.
           type:
             - object
             - "null"
