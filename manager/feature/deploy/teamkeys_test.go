@@ -219,7 +219,12 @@ type keyHistory struct {
 
 // TestKeysUnderRandomHistories wants that no outdated file replaces a credential, and that no rotation is lost.
 func TestKeysUnderRandomHistories(t *testing.T) {
-	for seed := range uint64(6) {
+	seeds := uint64(6)
+	if testing.Short() {
+		seeds = 1
+	}
+
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
 				h := &keyHistory{keyTeam: &keyTeam{cluster: c}, random: rand.New(rand.NewPCG(seed, 0))}
