@@ -168,11 +168,15 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	if s.edited != nil {
 		dropDataFiles(p)
 	}
+	keptSecrets := s.dropMissingSecretFiles(p)
 	if s.images.choose != nil {
 		s.images.choices = s.images.choose(p)
 	}
 	images := s.renameImages(name, p)
 	stack := s.convert(name, p)
+	for _, key := range keptSecrets {
+		stack.warnOfMissingValue("its file is missing here, so it keeps its deployed content", "secrets", key)
+	}
 	stack.imageChoices = s.images.choices
 	images.replaceBases(stack)
 	stack.repositories = images.repositories

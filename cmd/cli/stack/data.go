@@ -2,8 +2,10 @@ package stack
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
 	"skein/manager/api/variables"
 )
@@ -45,6 +48,34 @@ func (s *Stack) addData(to map[string]Data, section, key string, o types.FileObj
 	}
 }
 
+// dropMissingSecretFiles lets a fresh clone deploy without the files of secrets that the stack has. It returns their keys.
+func (s *Source) dropMissingSecretFiles(p *types.Project) (keys []string) {
+	isMounted := map[string]bool{}
+	for _, service := range s.app.services {
+		for _, reference := range orZero(service.Spec.TaskTemplate.ContainerSpec).Secrets {
+			isMounted[reference.SecretName] = true
+		}
+	}
+
+	// A build cannot take its secret from the cluster.
+	isForBuild := map[string]bool{}
+	for _, service := range p.Services {
+		for _, reference := range orZero(service.Build).Secrets {
+			isForBuild[reference.Source] = true
+		}
+	}
+
+	for key, secret := range sorted(p.Secrets) {
+		_, err := os.Stat(secret.File)
+		if secret.File != "" && errors.Is(err, fs.ErrNotExist) && isMounted[secret.Name] && !isForBuild[key] {
+			secret.File = ""
+			p.Secrets[key] = secret
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
 // maxData is more than managers take for a secret, a config or a spec.
 const maxData = 2 << 20
 
@@ -57,6 +88,9 @@ func readData(name string) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(f, maxData+1))
 	if len(data) > maxData {
 		return nil, fmt.Errorf("%s is too large: put it into the image or a volume", name)
+	}
+	if stackfile.IsLocked(string(data)) {
+		return nil, fmt.Errorf("%s: %s", name, stackfile.LockedAdvice)
 	}
 	return data, err
 }

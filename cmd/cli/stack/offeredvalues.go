@@ -29,7 +29,8 @@ type offer struct {
 	variables.Offer
 	deployed deployedValue
 	// from names its source for people.
-	from string
+	from        string
+	isFromShell bool
 	// readers has the keys of the services that get an env_file's value.
 	readers []string
 	// isUnused is set if no service and no build of this deploy gets the value.
@@ -71,13 +72,22 @@ func (f *offerFinder) sourceID(name string) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(f.folder+"\x00"+name)))
 }
 
-// nameOf returns project.Unrepeatable for pipes and for files outside the project, since sops makes a new one for each deploy.
+// nameOf returns project.Unrepeatable for pipes and temporary files, since sops makes a new one for each deploy.
 func (f *offerFinder) nameOf(path string) string {
-	name, isInside := pathWithin(f.folder, inRealFolder(path))
-	if info, err := os.Stat(path); !isInside || err != nil || !info.Mode().IsRegular() {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return project.Unrepeatable
 	}
-	return "./" + name
+
+	real := inRealFolder(path)
+	if name, isInside := pathWithin(f.folder, real); isInside {
+		return "./" + name
+	}
+	for _, temporary := range []string{os.TempDir(), "/tmp", "/var/tmp", "/dev", "/proc", "/run/user"} {
+		if isInFolder(withoutLinks(temporary), real) {
+			return project.Unrepeatable
+		}
+	}
+	return real
 }
 
 func (f *offerFinder) ofVariables(ctx context.Context) (offers []offer) {
@@ -132,6 +142,7 @@ func (f *offerFinder) addSourcesOfVariable(ctx context.Context, o *offer, file s
 		}
 	}
 	if inShell {
+		o.isFromShell = o.from == ""
 		o.from = cmp.Or(o.from, "the shell")
 		o.Sources = slices.Compact(append(o.Sources, f.sourceID(sourceShell)))
 	}

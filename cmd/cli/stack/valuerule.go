@@ -24,6 +24,8 @@ type valueDecision struct {
 	held, outdated []offer
 	// rotated replace the values of "skein env set".
 	rotated map[variables.Named]bool
+	// ignored names those that would, if CI had ever deployed them.
+	ignored []string
 	risks   map[string]project.Risk // by name
 }
 
@@ -125,7 +127,17 @@ func (v *valueDecision) holdOutdated(o offer) {
 
 // rotatesStored lets the vault of CI stay the place where keys are changed. On a laptop, the file beside a stored value is for development.
 func (v *valueDecision) rotatesStored(o offer) bool {
-	return v.isCI() && o.deployed.isCredential && !v.isDefault(o) && v.deployed.memory.Judge(o.Offer, o.deployed.text) == variables.Changed
+	if !v.isCI() || !o.deployed.isCredential || v.isDefault(o) {
+		return false
+	}
+
+	// The first value of a pipeline may be a dummy for its builds, or a rotation. Only its author can tell.
+	verdict := v.deployed.memory.Judge(o.Offer, o.deployed.text)
+	if verdict == variables.Foreign && !slices.Contains(v.allowed, o.Name) {
+		v.ignored = append(v.ignored, o.Name)
+		return false
+	}
+	return verdict == variables.Changed || verdict == variables.Foreign
 }
 
 // isDefault reports whether a source only repeats the Compose file's default, as a copy of .env.example does.
@@ -146,7 +158,7 @@ func (v *valueDecision) applies(o offer) bool {
 	case verdict == variables.Changed && o.gitFailure != nil:
 		v.git.miss(o.gitFailure, "%s would get its value from %s, committed or not", o.Name, o.from)
 	case verdict != variables.Changed:
-		v.addRisk(o.Name, fmt.Sprintf("the %s %s would %s", nounOf(o), o.Name, verdict.Describe(o.from)), v.fixFor(o))
+		v.addRisk(o.Name, fmt.Sprintf("the %s %s would %s", nounOf(o), o.Name, verdict.Describe(o.from)), fixFor(o))
 	}
 	return true
 }
@@ -158,17 +170,18 @@ func nounOf(o offer) string {
 	return "variable"
 }
 
-func (v *valueDecision) fixFor(o offer) string {
-	store := fmt.Sprintf(`store it with "skein env set --stack %s %s=VALUE"`, shellquote.Word(v.stack.Name), shellquote.Word(o.Name))
+func fixFor(o offer) string {
 	switch {
 	case o.Text == "" && o.Kind == project.KindEnvFileKey:
 		return "Give it its value there"
 	case o.Text == "":
 		return "Give it its value there, or leave it out to keep the deployed one"
 	case o.Kind == project.KindEnvFileKey:
-		return "To keep the deployed value, put it there, or " + store
+		return `To keep the deployed value, put it there, or have it stored with "skein env set"`
+	case o.isFromShell:
+		return "To keep the deployed value, unset the variable. To change it, give the new value again with --allow"
 	}
-	return "To keep the deployed value, leave the variable out there, or " + store
+	return `To keep the deployed value, leave the variable out there, or have that value stored with "skein env set"`
 }
 
 // isReplacedByOthers reports whether a setting is unchanged in its source. After "DEBUG=1 skein deploy", the folder's own shell has
@@ -270,14 +283,16 @@ func (v *valueDecision) report(stack *Stack) {
 		stack.addRisk(risk)
 	}
 
+	say := func(severity project.Severity, format string, args ...any) {
+		stack.notices = append(stack.notices, project.PlanNotice{Severity: severity, Text: fmt.Sprintf(format, args...)})
+	}
+
 	namesBySource := map[string][]string{}
 	for _, o := range v.outdated {
 		namesBySource[o.from] = append(namesBySource[o.from], o.Name)
 	}
 	for from, names := range sorted(namesBySource) {
-		slices.Sort(names)
-		text := fmt.Sprintf("%s is outdated, so the newer value of %.1000s stays. To deploy the older one, pass --allow %s", from, strings.Join(slices.Compact(names), ", "), names[0])
-		stack.notices = append(stack.notices, project.PlanNotice{Severity: project.Warns, Text: text})
+		say(project.Warns, "%s is outdated, so the deployed value of %s stays. To replace it, pass --allow %s", from, listOf(names, ", "), listOf(names, " --allow "))
 	}
 
 	var rotated []string
@@ -285,8 +300,13 @@ func (v *valueDecision) report(stack *Stack) {
 		rotated = append(rotated, name.Name)
 	}
 	if len(rotated) > 0 {
-		slices.Sort(rotated)
-		text := fmt.Sprintf(`%.1000s: this job has a new value, which replaces the one from "skein env set"`, strings.Join(slices.Compact(rotated), ", "))
-		stack.notices = append(stack.notices, project.PlanNotice{Severity: project.Informs, Text: text})
+		say(project.Informs, `%s: this job has a new value, which replaces the one from "skein env set"`, listOf(rotated, ", "))
 	}
+	if len(v.ignored) > 0 {
+		say(project.Informs, "if this job's value is meant to replace the stored one, pass --allow %s once", listOf(v.ignored, " --allow "))
+	}
+}
+
+func listOf(names []string, separator string) string {
+	return fmt.Sprintf("%.1000s", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), separator))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -285,7 +286,7 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		{name: "CI rotates", file: withDefault, deploys: withCI(), has: "TOKEN=live-2"},
 		{name: "CI rotates on another runner", file: withDefault, deploys: withCI(valueDeploy{who: "other", shell: "CI=1", dotEnv: "TOKEN=live-3"}), has: "live-3"},
 		{name: "CI has never had the key", file: plain, deploys: deploys{laptop, rotation}, atStake: "TOKEN"},
-		{name: "an outdated .env", file: withDefault, deploys: withCI(laptop, laptop), has: "TOKEN=live-2 & DEBUG=http", says: ".env is outdated, so the newer value of DEBUG, TOKEN"},
+		{name: "an outdated .env", file: withDefault, deploys: withCI(laptop, laptop), has: "TOKEN=live-2 & DEBUG=http", says: ".env is outdated, so the deployed value of DEBUG, TOKEN"},
 		{name: "an edit in an outdated .env", file: withDefault, deploys: withCI(valueDeploy{dotEnv: "TOKEN=live-1\nDEBUG=all"}), has: "TOKEN=live-2 & DEBUG=all"},
 		{name: "a rotation in an outdated .env", file: withDefault, deploys: withCI(valueDeploy{dotEnv: "TOKEN=live-3"}), has: "live-3"},
 		{name: "an outdated .env is allowed", file: withDefault, deploys: withCI(valueDeploy{dotEnv: laptop.dotEnv, allow: "TOKEN"}), has: "live-1 & DEBUG=sql"},
@@ -321,6 +322,10 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		{name: "a dummy of CI beside a stored value", file: plain, deploys: deploys{{stored: "TOKEN=live-1"}, inCI("TOKEN=dummy-1"), inCI("TOKEN=dummy-2")}, has: "live-1"},
 		{name: "CI is behind a stored value", file: plain, deploys: deploys{inCI("TOKEN=live-1"), {stored: "TOKEN=live-2"}, inCI("TOKEN=live-1")}, has: "live-2"},
 		{name: "CI rotates a stored value", file: plain, deploys: deploys{inCI("TOKEN=live-1"), {stored: "TOKEN=live-2"}, inCI("TOKEN=live-3")}, has: "live-3", says: "replaces"},
+		{name: "CI's first value beside a stored one", file: plain, deploys: deploys{{stored: "TOKEN=live-1"}, inCI("TOKEN=live-2")}, has: "live-1", says: "--allow TOKEN once"},
+		{name: "that value is allowed", file: plain, deploys: deploys{{stored: "TOKEN=live-1"}, {shell: "CI=1 TOKEN=live-2", allow: "TOKEN"}}, has: "live-2"},
+		{name: "a flag that stays in a pipeline", file: plain, deploys: deploys{inCI("TOKEN=live-1"), {stored: "TOKEN=live-2", shell: "CI=1 TOKEN=live-1", allow: "TOKEN"}}, has: "live-2"},
+		{name: "a locked env file", file: plain, deploys: deploys{{dotEnv: "\x00GITCRYPT\x00\x93"}}, failure: "git-crypt unlock"},
 		{name: "CI blanks a stored value", file: plain, deploys: deploys{inCI("TOKEN=live-1"), {stored: "TOKEN=live-2"}, inCI("TOKEN=")}, has: "live-2"},
 
 		{name: "the shell contradicts a stored tag", file: tagged, deploys: deploys{{stored: "TAG=1", shell: "TAG=2"}}, atStake: "TAG"},
@@ -413,5 +418,27 @@ func TestWhichRisksStopTheBuilds(t *testing.T) {
 				t.Errorf("got %v", err)
 			}
 		})
+	}
+}
+
+func TestWhichFilesAreOneSource(t *testing.T) {
+	folder, temporary := t.TempDir(), t.TempDir()
+	finder := offerFinder{folder: withoutLinks(folder)}
+	outside := inRealFolder(must(exec.LookPath("git"))) // No test may write outside the temporary folders.
+	for _, dir := range []string{folder, temporary} {
+		if err := os.WriteFile(filepath.Join(dir, "a.env"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for path, want := range map[string]string{
+		filepath.Join(folder, "a.env"):    "./a.env",
+		filepath.Join(temporary, "a.env"): project.Unrepeatable,
+		os.DevNull:                        project.Unrepeatable,
+		outside:                           outside,
+	} {
+		if got := finder.nameOf(path); got != want {
+			t.Errorf("%s is called %q, want %q", path, got, want)
+		}
 	}
 }

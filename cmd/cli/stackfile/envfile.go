@@ -18,10 +18,19 @@ import (
 // errEnvLimit is the kind of error of an env file that is past a limit.
 var errEnvLimit = errors.New("that is past the limit for an env file")
 
+// LockedAdvice is for a file of which IsLocked holds.
+const LockedAdvice = `the file is still encrypted: run "git-crypt unlock"`
+
+// IsLocked reports whether a file is as a clone has it before git-crypt has decrypted it.
+func IsLocked(text string) bool { return strings.HasPrefix(text, "\x00GITCRYPT\x00") }
+
 // EnvText reads an env file for the parsers, which end lines only at LF. They would take a file whose lines all end with CR for one
 // variable or one comment. Among other line ends, a CR may be part of a value.
 func EnvText(name string, r io.Reader) ([]byte, error) {
 	text, err := textfile.Read(name, r)
+	if IsLocked(string(text)) {
+		return nil, fmt.Errorf("%s: %s", name, LockedAdvice)
+	}
 	if !bytes.Contains(bytes.TrimRight(text, "\r\n"), []byte("\n")) {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"skein/manager/api/project"
 )
@@ -92,7 +93,7 @@ func (m Memory) Judge(offer Offer, deployed string) Verdict {
 		return Unchanged
 	case len(had) > 0 && had[0] == offered:
 		return Outdated
-	case offer.Text == "":
+	case strings.TrimSpace(offer.Text) == "": // echo "$UNSET" >file writes a line end.
 		return Emptied
 	case offer.IsCommitted:
 		return Committed
@@ -117,6 +118,17 @@ func (m Memory) Protects(name Named, deployed string) bool {
 func (m Memory) LastHad(source string, name Named, text string) bool {
 	had := m.digestsOf(Offer{Named: name, Sources: []string{source}})
 	return len(had) > 0 && had[0] == m.digest(name, text)
+}
+
+// IsLastOfAnySource reports whether a value is the last one that any source, of any user, has deployed under a name.
+func (m Memory) IsLastOfAnySource(name Named, text string) bool {
+	digest := m.digest(name, text)
+	for _, source := range m.Sources {
+		if had := source.Digests[name.String()]; len(had) > 0 && had[0] == digest {
+			return true
+		}
+	}
+	return false
 }
 
 // digestsOf returns what the first of an offer's sources has had that knows its name.

@@ -91,7 +91,10 @@ func (k *keyTeam) callAs(user, route, ref string, body, answer any) error {
 
 // prepare reads a holder's folder, and returns the function that sends the deploy. That returns the names at stake if the gate refuses.
 func (k *keyTeam) prepare(h *keyHolder, image string, allow ...string) func() (project.State, []string, error) {
-	files := map[string]string{"compose.yaml": fmt.Sprintf(teamFile, image), "key.txt": h.values[keyOfSecret]}
+	files := map[string]string{"compose.yaml": fmt.Sprintf(teamFile, image)}
+	if value, has := h.values[keyOfSecret]; has {
+		files["key.txt"] = value
+	}
 	if value, has := h.values[keyOfEnvFile]; has {
 		files["app.env"] = keyOfEnvFile + "=" + value
 	}
@@ -215,6 +218,8 @@ type keyHistory struct {
 	holders  []*keyHolder
 	want     map[string]string
 	isStored bool
+	// ofSecret has last rotated the secret.
+	ofSecret *keyHolder
 }
 
 // TestKeysUnderRandomHistories wants that no outdated file replaces a credential, and that no rotation is lost.
@@ -230,6 +235,7 @@ func TestKeysUnderRandomHistories(t *testing.T) {
 				h := &keyHistory{keyTeam: &keyTeam{cluster: c}, random: rand.New(rand.NewPCG(seed, 0))}
 				ann, ci := h.found()
 				h.want = h.live()
+				h.ofSecret = ann
 				h.holders = []*keyHolder{ann, h.newHolder("bob", h.want), ci}
 
 				steps := []func(*keyHolder){h.rotate, h.rotate, h.deployAsItIs, h.deployAsItIs, h.copyLiveKeys, h.clone, h.rollBack, h.setKey}
@@ -279,6 +285,9 @@ func (h *keyHistory) rotate(holder *keyHolder) {
 
 	h.passes(holder, allow...)
 	h.want[key] = holder.values[key]
+	if key == keyOfSecret {
+		h.ofSecret = holder
+	}
 }
 
 // copyLiveKeys leaves a laptop's next deploy for later. A change of the vault runs the pipeline.
@@ -289,20 +298,29 @@ func (h *keyHistory) copyLiveKeys(holder *keyHolder) {
 	}
 }
 
-// clone deploys from a new folder: first without env files, and then with one for development.
+// clone deploys from a new folder: first without any key, and then with one for development.
 func (h *keyHistory) clone(*keyHolder) {
-	clone := h.newHolder("bob", map[string]string{keyOfSecret: h.want[keyOfSecret]})
+	clone := h.newHolder("bob", map[string]string{})
 	h.passes(clone)
 
-	key := []string{keyOfVariable, keyOfEnvFile}[h.random.IntN(2)]
+	key := teamKeys[h.random.IntN(len(teamKeys))]
 	clone.values[key] = h.next("sk_test_4Hn8Wc3Vb6")
 	h.release(clone)
 }
 
-// rollBack returns to other code, so the keys of variables stay. The file of a secret goes back with its deploy.
+// rollBack returns to other code, so the keys of variables stay. The file of a secret goes back with its deploy,
+// and comes again with the next one.
 func (h *keyHistory) rollBack(*keyHolder) {
 	h.await(ask[project.Deploy](h.cluster, post+"rollback", "shop", project.Rollback{To: h.earlierRelease()}), project.Succeeded)
-	h.want[keyOfSecret] = h.live()[keyOfSecret]
+
+	rolledBack := maps.Clone(h.want)
+	rolledBack[keyOfSecret] = h.live()[keyOfSecret]
+	h.runs(rolledBack)
+
+	if h.release(h.ofSecret) != nil {
+		h.deployAsItIs(h.ofSecret)
+		h.passes(h.ofSecret)
+	}
 }
 
 // earlierRelease returns the newest good revision with other code.
@@ -370,6 +388,47 @@ func TestAnOutdatedFileIsAppliedOnRequest(t *testing.T) {
 
 				k.passes(ann, key)
 				k.runs(ann.values)
+			})
+		})
+	}
+}
+
+func TestWhatBecomesOfASecretsFile(t *testing.T) {
+	remove := func(k *keyTeam) { k.must(k.call("DELETE /skein/stacks/{id}", "shop", nil)) }
+	for _, test := range []struct {
+		name      string
+		before    func(*keyTeam)
+		content   string // of Ann's file; "old" is what she has deployed before CI's rotation
+		isForeign bool   // She deploys from a new folder.
+		isRefused bool
+	}{
+		{name: "a line end", content: "\n", isRefused: true},
+		{name: "no byte", content: ""},
+		{name: "outdated, after a removal", before: remove, content: "old"},
+		{name: "for development, after a removal", before: remove, content: "dev", isForeign: true, isRefused: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				k := &keyTeam{cluster: c}
+				ann, ci := k.found()
+				ci.values[keyOfSecret] = k.newKey()
+				k.passes(ci)
+				if test.before != nil {
+					test.before(k)
+				}
+				if test.isForeign {
+					ann = k.newHolder("ann", ann.values)
+				}
+				if test.content != "old" {
+					ann.values[keyOfSecret] = test.content
+				}
+
+				if atStake := k.release(ann); (len(atStake) > 0) != test.isRefused {
+					t.Fatalf("refused for %v", atStake)
+				}
+				if !test.isRefused {
+					k.runs(ci.values)
+				}
 			})
 		})
 	}

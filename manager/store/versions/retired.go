@@ -26,6 +26,12 @@ func Retired(tx store.ReadTx, d *store.Dependency, content []byte) bool {
 	return slices.Contains(h.Retired, contentDigest(d.Id, content)) || RetiredBeforeRemoval(tx, stackOf(d), d.Name, content)
 }
 
+// WasTakenBack reports whether a content is the newest one of a secret, from which a rollback has returned.
+func WasTakenBack(tx store.ReadTx, d *store.Dependency, content []byte) bool {
+	newest := Next(tx, d.Id) - 1
+	return newest != Current(tx, d.Id) && bytes.Equal(content, contents.Get(tx, contentName(d.Id, newest)).Value)
+}
+
 // ReplacedByHand reports whether "secret update", "secret rollback" or "skein env" lies on the way from an earlier version of a secret to
 // the one in force. It is false for the current version, and for whatever is no secret.
 func ReplacedByHand(tx store.ReadTx, id string, earlier, inForce uint64) bool {

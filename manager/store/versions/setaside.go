@@ -48,10 +48,15 @@ func SetAside(tx store.WriteTx, d *store.Dependency) {
 	tx.Add(setAside.Put(asideName(stack, d.Kind, d.Name), Aside{Stack: stack, Kind: d.Kind, Name: d.Name, ID: d.Id, Spec: d.SpecJson}))
 }
 
+// Content returns what the secret or config had when it was removed.
+func (a Aside) Content(tx store.ReadTx) []byte {
+	return contents.Get(tx, contentName(a.ID, Current(tx, a.ID))).Value
+}
+
 // BringBack creates the secret or config again, with its id and its versions.
 func (a Aside) BringBack(tx store.WriteTx) {
 	current := contentName(a.ID, Current(tx, a.ID))
-	record := &api.DependencyRecord{Id: a.ID, Kind: a.Kind, Name: a.Name, SpecJson: a.Spec, Data: contents.Get(tx, current).Value}
+	record := &api.DependencyRecord{Id: a.ID, Kind: a.Kind, Name: a.Name, SpecJson: a.Spec, Data: a.Content(tx)}
 
 	a.unlist(tx)
 	tx.Add(contents.Delete(current))

@@ -1,9 +1,7 @@
 package plan
 
 import (
-	"bytes"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -11,14 +9,12 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/variables"
 	"skein/manager/feature/deploy/ledger"
-	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
-	"skein/manager/store/versions"
 )
 
 // This file has the managers' part in the rule that a deploy changes only the credentials that its author has changed.
-// A client judges variables, since its builds need them. Secrets are judged here, since no client can read them.
+// A client judges variables, since its builds need them. supply_secrets.go judges secrets, since no client can read them.
 
 // supplied is what a plan makes of the request's project.Supply.
 type supplied struct {
@@ -98,47 +94,4 @@ func (p *planner) hasMissedRotation(tx store.ReadTx, deployed project.Source) bo
 		}
 	}
 	return false
-}
-
-// decideSecret returns a secret without its content if it is to keep the deployed one.
-func (p *planner) decideSecret(want swarm.SecretSpec) swarm.SecretSpec {
-	have := p.findData(store.KindSecret, want.Name)
-	isRestored := slices.ContainsFunc(p.RestoreSecrets, func(name string) bool { return p.namesSecret(name, want) })
-	if isRestored {
-		return want
-	}
-
-	// The newer content went with the secret, so there is none to keep.
-	if have == nil {
-		if p.read(func(tx store.ReadTx) bool { return versions.RetiredBeforeRemoval(tx, p.Stack, want.Name, want.Data) }) {
-			p.facts.RetiredSecrets = append(p.facts.RetiredSecrets, want.Name)
-		}
-		return want
-	}
-	if p.before.Data[have.Id].Name == "" || len(want.Data) == 0 || bytes.Equal(want.Data, have.Data) {
-		return want
-	}
-
-	verdict := p.judgeSecretFile(want.Name, have.Data)
-	isRetired := p.read(func(tx store.ReadTx) bool { return versions.Retired(tx, have, want.Data) })
-	switch {
-	case verdict == variables.Outdated && slices.Contains(p.Client.Allow, want.Name):
-	case verdict == variables.Outdated, isRetired:
-		p.Event(project.Warns, "secret %s keeps its content: this project has one that was replaced since. To bring that back, deploy with --restore-secret %[1]s", want.Name)
-		p.supplied.offers = slices.DeleteFunc(p.supplied.offers, func(o variables.Offer) bool { return o.Named == variables.OfSecret(want.Name) })
-		want.Data = nil
-	case verdict != variables.Changed:
-		p.facts.ReplacedSecrets = append(p.facts.ReplacedSecrets, review.ReplacedSecret{Name: want.Name, Verdict: verdict})
-	}
-	return want
-}
-
-// judgeSecretFile calls each new content a change if it is from no file, or if there is nothing to protect.
-func (p *planner) judgeSecretFile(secret string, deployed []byte) variables.Verdict {
-	name := variables.OfSecret(secret)
-	i := slices.IndexFunc(p.supplied.offers, func(o variables.Offer) bool { return o.Named == name })
-	if i < 0 || !p.isGated() || !p.supplied.memory.Protects(name, string(deployed)) {
-		return variables.Changed
-	}
-	return p.supplied.memory.Judge(p.supplied.offers[i], string(deployed))
 }
