@@ -31,7 +31,8 @@ secrets: {key: {file: key}}
 	u.run("skein stack lock stock -m stocktaking && V=v2 "+deploy, 1, "locked by user stock", "stocktaking")
 	u.run("docker service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Image}} stock_api", 0, ":v1")
 	u.write("key", "two")
-	u.run("skein stack unlock stock && skein deploy stock && skein stack rollback stock", 0)
+	u.run("skein stack unlock stock && skein deploy stock", 1, "--allow stock_key") // Docker's client has named no source.
+	u.run("skein deploy --allow stock_key stock && skein stack rollback stock", 0)
 	u.await("skein exec stock_api -- /app get http://127.0.0.1:8080/file/run/secrets/key", "one")
 	u.write("more.yaml", "services: {web: {cap_add: [NET_ADMIN]}}")
 	u.run("skein deploy -f compose.yaml -f more.yaml stock", 1, "cap:NET_ADMIN")
