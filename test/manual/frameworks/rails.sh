@@ -189,7 +189,7 @@ require_no_failed_visit 'a bad deploy'
 prints '^2$' echo $exit_code
 prints 'rolled back' cat ~/bad-deploy
 prints 'uninitialized constant MissingController' cat ~/bad-deploy
-await 'uninitialized constant MissingController' skein logs web
+await 'uninitialized constant MissingController' skein logs # The worker may crash first, and the rollback then stops Puma before it has failed.
 prints 'Version 2' visit n1 /
 require_each_order_shipped_once
 
