@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 	"skein/manager/api/variables"
@@ -110,11 +108,7 @@ func (p *planner) changedValues(tx store.ReadTx, former ledger.Revision) (change
 
 // outsideValuesOf returns what a revision has from variables, env files, "skein env set" and the secrets' files of this deploy.
 func (p *planner) outsideValuesOf(tx store.ReadTx, r ledger.Revision, source project.Source, set appvars.Set) map[variables.Named]string {
-	specs := map[string]*swarm.ServiceSpec{}
-	for name, svc := range r.Services {
-		specs[name] = svc.Spec
-	}
-
+	specs := r.SpecsByName()
 	values := map[variables.Named]string{}
 	for name, value := range variables.ValuesOf(source, specs) {
 		values[name] = value.Text

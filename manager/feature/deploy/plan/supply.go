@@ -74,11 +74,7 @@ func (p *planner) hasMissedRotation(tx store.ReadTx, deployed project.Source) bo
 	}
 
 	valuesOf := func(deploy string) map[variables.Named]variables.Value {
-		specs := map[string]*swarm.ServiceSpec{}
-		for name, svc := range ledger.Revisions.Get(tx, deploy).Value.Services {
-			specs[name] = svc.Spec
-		}
-		return variables.ValuesOf(ledger.Sources.Get(tx, deploy).Value, specs)
+		return variables.ValuesOf(ledger.Sources.Get(tx, deploy).Value, ledger.Revisions.Get(tx, deploy).Value.SpecsByName())
 	}
 	specs := map[string]*swarm.ServiceSpec{}
 	for i, s := range p.Services {
