@@ -97,11 +97,7 @@ func isLocalByName(name string) bool {
 func (s *Source) localOnlyFiles(stack *Stack) []string {
 	files := slices.Concat(s.envFiles(), stack.secretFiles)
 	for _, file := range s.reading.envFiles {
-		path := filepath.FromSlash(file.name)
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(s.dir, path)
-		}
-		files = append(files, path)
+		files = append(files, s.pathOfEnvFile(file.name))
 	}
 
 	for i, file := range files {

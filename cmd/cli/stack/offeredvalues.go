@@ -49,6 +49,7 @@ type offerFinder struct {
 	folder string
 	// isBuilding is false if the arguments of builds go nowhere.
 	isBuilding bool
+	inCI       bool
 	commits    committedFiles
 }
 
@@ -56,17 +57,14 @@ func (d *Deployment) newOfferFinder(source *Source) *offerFinder {
 	dir := withoutLinks(source.dir)
 	return &offerFinder{
 		Source: source, stack: d.stack, deployed: source.deployedValues(d.Name), shell: types.NewMapping(source.in.Env),
-		folder: cmp.Or(checkoutTop(dir), dir), isBuilding: d.Build != BuildNone && d.ImagesFrom == "",
+		folder: cmp.Or(checkoutTop(dir), dir), isBuilding: d.buildsImages(), inCI: source.isCI(),
 		commits: committedFiles{git: &source.git, dir: dir},
 	}
 }
 
-// isCI is false in the web UI, whose box for variables is no environment.
-func (f *offerFinder) isCI() bool { return f.shell["CI"] != "" && !f.isText() }
-
 // sourceID identifies the shell or a file of this folder. All jobs of CI are one source, since each has a new folder or a new machine.
 func (f *offerFinder) sourceID(name string) string {
-	if f.isCI() {
+	if f.inCI {
 		return sourceCI
 	}
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(f.folder+"\x00"+name)))
@@ -135,8 +133,9 @@ func (f *offerFinder) addSourcesOfVariable(ctx context.Context, o *offer, file s
 
 	if !inShell || f.isCopyOfEnvFile(o.Name, f.shell) {
 		o.from = "an env file"
-		o.Sources = []string{f.sourceID(f.nameOf(file))}
-		if f.nameOf(file) != project.Unrepeatable {
+		name := f.nameOf(file)
+		o.Sources = []string{f.sourceID(name)}
+		if name != project.Unrepeatable {
 			o.from = strings.TrimPrefix(f.stack.projectPath(file), "./")
 			o.IsCommitted, o.gitFailure = f.commits.hasValue(ctx, file, o.Name, o.Text)
 		}

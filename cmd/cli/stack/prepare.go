@@ -77,6 +77,9 @@ func (o Options) check() error {
 	return nil
 }
 
+// buildsImages is false for --no-build and for a promotion.
+func (o Options) buildsImages() bool { return o.Build != BuildNone && o.ImagesFrom == "" }
+
 // Deployment is a stack that has passed the client's check. Send its Project to the managers, or Apply it.
 type Deployment struct {
 	*cluster

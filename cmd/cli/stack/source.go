@@ -100,6 +100,9 @@ func Open(in Input) (*Source, error) {
 	return s, nil
 }
 
+// isCI is false in the web UI, whose box for variables is no environment.
+func (s *Source) isCI() bool { return types.NewMapping(s.in.Env)["CI"] != "" && !s.isText() }
+
 // envFiles are those that the user named, else those that the stack remembers and that are here, else .env if there is one.
 func (s *Source) envFiles() []string {
 	if len(s.in.repeated.envFiles) > 0 {

@@ -51,8 +51,7 @@ func (d *Deployment) judgeStoredTags(source *Source) {
 
 func (d *Deployment) choosesImage(use fileUse) bool {
 	shape := shapeOf(use.path)
-	isBuilt := d.Build != BuildNone && d.ImagesFrom == ""
-	isOfImage := shape == "services.*.image" || isBuilt && strings.HasPrefix(shape, "services.*.build.args")
+	isOfImage := shape == "services.*.image" || d.buildsImages() && strings.HasPrefix(shape, "services.*.build.args")
 	return isOfImage && d.stack.Services[use.path[1]] != nil
 }
 

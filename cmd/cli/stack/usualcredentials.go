@@ -13,8 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/compose-spec/compose-go/v2/types"
 )
 
 // credentialKind says what a file with a usual name has in it.
@@ -78,8 +76,7 @@ func (s *Source) usualCredentialFiles(ctx context.Context, folder string) (files
 	}
 
 	// actions/checkout@v4 leaves the job's token there, which ends with the job.
-	isCI := types.NewMapping(s.in.Env)["CI"] != ""
-	if config := filepath.Join(c.top, gitEntry, "config"); !isCI && gitLogin.Match(startOf(config)) {
+	if config := filepath.Join(c.top, gitEntry, "config"); !s.isCI() && gitLogin.Match(startOf(config)) {
 		files = append(files, config)
 	}
 	return files

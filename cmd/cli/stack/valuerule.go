@@ -76,7 +76,7 @@ func (v *valueDecision) judge(offers []offer) (inForce []offer) {
 	var settings []offer
 	for _, o := range offers {
 		// CI makes an empty variable of each secret that it does not know.
-		isBlankInCI := v.isCI() && o.Text == "" && o.deployed.isProtected
+		isBlankInCI := v.inCI && o.Text == "" && o.deployed.isProtected
 
 		switch {
 		case !o.deployed.isKnown, o.Text == o.deployed.text:
@@ -127,7 +127,7 @@ func (v *valueDecision) holdOutdated(o offer) {
 
 // rotatesStored lets the vault of CI stay the place where keys are changed. On a laptop, the file beside a stored value is for development.
 func (v *valueDecision) rotatesStored(o offer) bool {
-	if !v.isCI() || !o.deployed.isCredential || v.isDefault(o) {
+	if !v.inCI || !o.deployed.isCredential || v.isDefault(o) {
 		return false
 	}
 
