@@ -75,6 +75,7 @@ var build = sync.OnceValues(func() (dir string, err error) {
 // Main runs the tests and removes what build made. Under the race detector it fails on a race in any process of skein.
 func Main(m *testing.M) int {
 	_ = os.Unsetenv("GOGC") // Daemons collect garbage as on a user's machine.
+	_ = os.Unsetenv("CI")   // Commands are a person's wherever the tests run. A test that plays a pipeline sets it itself.
 
 	if racing() {
 		if err := collectRaces(); err != nil {
