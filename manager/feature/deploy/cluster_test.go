@@ -182,6 +182,9 @@ func (c *cluster) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (changes loo
 		r.Ran = t.Status().GetRan()
 		if c.due[r.TaskId].IsZero() {
 			c.due[r.TaskId] = now.Add(cmp.Or(c.reportDelay, time.Duration(1+c.rand.IntN(4))*50*time.Millisecond))
+			if api.TaskState(r.State) == api.TaskRunning && imageOfRevision(tx.Service(t.ServiceID()), t.Revision()) == "slow" {
+				c.due[r.TaskId] = now.Add(time.Minute)
+			}
 		}
 		if due := c.due[r.TaskId]; !due.After(now) {
 			delete(c.due, r.TaskId)
@@ -243,6 +246,9 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 // imageOfRevision leaves out the tag and the digest that clients add.
 func imageOfRevision(svc *store.Service, revision uint64) string {
 	image, _, _ := strings.Cut(svc.Revs[revision].TaskTemplate.ContainerSpec.Image, "@")
+	if _, behaviour, isPlayed := strings.Cut(image, ":plays-"); isPlayed {
+		return behaviour // The name is that of a known product.
+	}
 	return strings.TrimSuffix(image, ":latest")
 }
 

@@ -9,10 +9,12 @@ import (
 
 	"skein/manager/feature/answers"
 	"skein/manager/feature/answers/progress"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
+	"skein/manager/volumes"
 )
 
 // This file stops the updates that the site's answers have convicted, and keeps clients away from their tasks.
@@ -70,6 +72,8 @@ func (r *run) stop(tx store.WriteTx, rollout *answers.Rollout, svc *store.Servic
 		cannotReturn = errors.New(fault.Excuse)
 	case fault.Excuse != "":
 		return false
+	case mayConvert(tx, svc):
+		cannotReturn = errors.New(ledger.ExplainKeptDatabase(svc.Spec))
 	case len(r.refusals) > maxTries/2: // Fewer may have met other writes.
 		cannotReturn = r.refusals[len(r.refusals)-1]
 	}
@@ -79,6 +83,11 @@ func (r *run) stop(tx store.WriteTx, rollout *answers.Rollout, svc *store.Servic
 		because = "due to HTTP errors: "
 	}
 	return orchestrator.FailUpdate(tx, svc, because+fault.Cause.Message, cannotReturn, now)
+}
+
+// mayConvert reports whether an update gives a database an image that may have converted its files.
+func mayConvert(tx store.ReadTx, svc *store.Service) bool {
+	return volumes.Open(tx, nil).MayConvert(workingSpec(tx, svc), svc.Spec)
 }
 
 // rememberFault keeps a failed rollout for as long as it is needed.

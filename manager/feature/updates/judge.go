@@ -161,7 +161,7 @@ func describe(tx store.ReadTx, site string, rollout *answers.Rollout, now time.T
 	change := answers.Change{Stack: site, Services: map[string]answers.Phase{}}
 	change.RollsBackFor = func(name string) bool {
 		svc := tx.ServiceByName(name)
-		return svc != nil && rollout.IsByHand(svc.Id) && orchestrator.RollsBackOnFailure(tx, svc)
+		return svc != nil && rollout.IsByHand(svc.Id) && orchestrator.RollsBackOnFailure(tx, svc) && !mayConvert(tx, svc)
 	}
 
 	updates = map[string]progress.Update{}

@@ -83,7 +83,10 @@ func (p *pass) change() answers.Change {
 
 // wouldRollBack reports whether the deploy would be rolled back for a fault of a service.
 func (p *pass) wouldRollBack(service string) bool {
-	return !stepDeclinesRollback(p.Step(service)) && p.noRollback(p.fallback(), &project.Cause{Service: service}) == ""
+	if stepDeclinesRollback(p.Step(service)) || p.mayConvert(service) {
+		return false
+	}
+	return p.noRollback(p.fallback(), &project.Cause{Service: service}) == ""
 }
 
 // isNext reports whether a waiting step will begin before the site is judged.

@@ -126,6 +126,8 @@ func (p *pass) run(refusals []error) {
 	switch {
 	case p.Cancelled != "":
 		f = &failure{cause: Causef("cancelled by %s", p.Cancelled)}
+	case f.rollsBack() && p.awaitsDatabaseStart() && p.overdue() == nil:
+		return // A later pass finds the failure again.
 	case f.rollsBack():
 		// No further step starts, because it would only have to be undone.
 	case refusals != nil:
@@ -450,7 +452,7 @@ func stepToBlame(unfinished []*ledger.Step) *ledger.Step {
 // unfinishedSteps returns the steps that the deploy, or its rollback, still waits for.
 func (p *pass) unfinishedSteps() (unfinished []*ledger.Step) {
 	for _, st := range p.Steps {
-		underWay := st.State == p.State
+		underWay := st.State == p.State || st.Finishes && st.State == project.Running
 		toCome := st.State == project.Waiting && p.State == project.Running
 		if underWay || toCome {
 			unfinished = append(unfinished, st)

@@ -60,7 +60,7 @@ func (p *pass) excusesShortage(st *ledger.Step, svc *store.Service, status servi
 	}
 	before := *st.Footing
 	lostNode := lostNode(before, p.tx, p.Started)
-	if p.State == project.RollingBack {
+	if p.State == project.RollingBack && !st.Finishes {
 		return lostNode || status.Placed >= neededSlots(before, min(status.Wanted, before.Wanted))
 	}
 	if st.Inherited && before.Nodes == len(p.tx.Nodes()) {

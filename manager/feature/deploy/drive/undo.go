@@ -53,7 +53,7 @@ func (p *pass) fail(f failure) {
 	p.Progress = p.now
 	p.Log("Rolling back: %s", f.cause.Message)
 	p.DropPlan(p.tx)
-	p.undoSteps(fallback)
+	p.undoSteps(p.letDatabasesFinish(), fallback)
 	p.undoPlaceholders()
 	p.returnDependsOn()
 	p.returnVariables()
@@ -113,12 +113,12 @@ func (p *pass) returnData(fallback ledger.Revision) error {
 	return nil
 }
 
-// undoSteps returns the services that the deploy has changed to what they were.
-func (p *pass) undoSteps(fallback ledger.Revision) {
+// undoSteps returns the services that some steps have changed to what they were.
+func (p *pass) undoSteps(steps []*ledger.Step, fallback ledger.Revision) {
 	data := ledger.Capture(p.tx, p.Stack).Settings().Undo(fallback.Settings(), p.target.Settings()).Data
 	var ways []*wayBack
-	returning := map[string]*swarm.ServiceSpec{}  // nil: the service is removed
-	for _, st := range slices.Backward(p.Steps) { // ports are handed back as they were handed over
+	returning := map[string]*swarm.ServiceSpec{} // nil: the service is removed
+	for _, st := range slices.Backward(steps) {  // ports are handed back as they were handed over
 		if p.stopHook(st) {
 			returning[st.Name] = nil
 			continue
@@ -306,14 +306,22 @@ func (p *pass) watchRollback() {
 			cause = status.Failure
 		}
 	}
+	p.watchDatabases()
+	finishing := p.finishingDatabases()
+	isOver := !p.hasStep(project.RollingBack) && len(finishing) == 0
+
 	switch late := p.overdue(); {
 	case cause != nil:
 		p.End(p.tx, project.Failed, cause)
-	case !p.hasStep(project.RollingBack):
+	case isOver && p.leavesItsCause():
+		p.End(p.tx, project.Failed, nil)
+	case isOver:
 		p.admitFailingRoutes()
 		p.End(p.tx, project.RolledBack, nil)
 	case p.Cancelled != "":
 		p.End(p.tx, project.Failed, &project.Cause{Message: "cancelled by " + p.Cancelled})
+	case late != nil && len(finishing) > 0:
+		p.sendBack(finishing)
 	case late != nil:
 		p.End(p.tx, project.Failed, late.cause)
 	}

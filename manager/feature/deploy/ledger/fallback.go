@@ -11,6 +11,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // ChooseFallback returns what a deploy that begins now returns to if it fails, and the services that it inherits from a failed one.
@@ -49,11 +50,13 @@ func LastGood(tx store.ReadTx, last *Record, current Revision) Revision {
 	if works {
 		return current
 	}
-	if !hasTarget {
-		return fallback.With(fallback.Settings().withRotations(tx, current.Settings()))
-	}
+
 	// What was scaled since stays. A secret that was replaced since must not come back: it may have leaked.
-	return fallback.With(current.Settings().Undo(fallback.Settings(), target.Settings()))
+	settings := fallback.Settings().withRotations(tx, current.Settings())
+	if hasTarget {
+		settings = current.Settings().Undo(fallback.Settings(), target.Settings())
+	}
+	return withPassedDatabases(tx, fallback.With(settings), current, last)
 }
 
 // WithoutUnproven replaces the specs of updates by hand that have not succeeded with the last ones that worked.
@@ -68,6 +71,9 @@ func WithoutUnproven(tx store.ReadTx, fallback Revision) Revision {
 			continue
 		}
 		good := lineage.AfterFailure(tx, svc)
+		if good != nil && volumes.Open(tx, nil).MayConvert(good.Spec, svc.Spec) && haveTasksPassed(tx, svc, nil) {
+			continue
+		}
 		// A rotation that is still under way may yet succeed.
 		if good != nil && (servicestatus.IsPaused(svc) || !lineage.SameVersion(good.Spec, svc.Spec)) {
 			settings := revise.SettingsOf(good.Spec).WithRotations(tx, lineage.WorkingSettings(tx, svc))

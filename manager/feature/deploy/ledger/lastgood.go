@@ -36,6 +36,8 @@ type ReturnPoint struct {
 	VariablesVersion uint64
 	// KeptSecrets has a warning for each secret that a later deploy has changed, and that does not go back.
 	KeptSecrets []string
+	// KeptDatabases names the services that it has in a later version, which may have converted their files.
+	KeptDatabases []string
 }
 
 // ReturnPoints returns all revisions of a stack, the newest first.
@@ -109,6 +111,7 @@ func ReturnPoints(tx store.ReadTx, name string) (points []ReturnPoint) {
 	}
 
 	keepCredentials(tx, points, current)
+	keepDatabases(tx, points, current)
 	return points
 }
 
@@ -141,6 +144,7 @@ func PreviousGood(points []ReturnPoint, current Revision) uint64 {
 	var abandoned abandonedVersions
 	leftByRollback := false
 	jobsAreDeployed := false // of the revision in force
+	stopsAtDatabases := false
 	for i, point := range points {
 		if !point.TookEffect() {
 			continue
@@ -148,6 +152,8 @@ func PreviousGood(points []ReturnPoint, current Revision) uint64 {
 		if inForce == nil {
 			inForce = new(point.Content.With(current.Settings())) // It differs from the point after a rotation that failed.
 			jobsAreDeployed = point.writesJobs()
+			// Whoever undoes the upgrade of a database does not mean the release before. A second rollback does.
+			stopsAtDatabases = !point.IsRollbackByHand() && len(point.KeptDatabases) == 0
 		}
 		if leftByRollback {
 			abandoned.add(point)
@@ -158,6 +164,7 @@ func PreviousGood(points []ReturnPoint, current Revision) uint64 {
 			earlier, now = earlier.withoutJobs(), now.withoutJobs()
 		}
 		differs := !alike(earlier, now) || ChangedFields(policyLabels(earlier), policyLabels(now)) != nil
+		differs = differs || stopsAtDatabases && len(point.KeptDatabases) > 0
 		// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
 		if point.IsGood() && differs && !abandoned.hasPoint(point) {
 			return point.Revision

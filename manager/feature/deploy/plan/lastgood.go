@@ -4,10 +4,18 @@ import (
 	"context"
 
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy/ledger"
 )
 
 func (p *planner) warnOfKeptSecrets(context.Context) error {
 	p.warn(p.ReturnsTo.KeptSecrets...)
+	return nil
+}
+
+func (p *planner) warnOfKeptDatabases(context.Context) error {
+	for _, name := range p.ReturnsTo.KeptDatabases {
+		p.Event(project.Warns, "service %s", ledger.ExplainKeptDatabase(p.ReturnsTo.Content.Services[name].Spec))
+	}
 	return nil
 }
 

@@ -216,7 +216,7 @@ func (p *planner) run(ctx context.Context) error {
 
 		p.warnOfSharedNodes, p.remark(review.NameClashes), p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.remark(review.Sockets), p.remark(review.Exposures), p.remark(review.OpenPreviews),
-		p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets, p.planRouteRetests,
+		p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets, p.warnOfKeptDatabases, p.planRouteRetests,
 		p.remark(review.EndedFailover), p.remark(review.UnreachableTargets), p.remark(review.DockerRootBinds), p.remark(review.RunningOneOffs), p.describeRollout,
 	}
 	if err := p.runParts(ctx, parts...); err != nil {
