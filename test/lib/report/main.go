@@ -46,7 +46,7 @@ func runRequest(args []string) error {
 		return fmt.Errorf("%s has no tests in the tier %q: check the name, or leave out -tier to run all of its tests", strings.Join(asked.patterns, " "), asked.tier)
 	}
 	if asked.has("needs") {
-		fmt.Println(strings.Join(needsOf(asked.tier, packages, asked.has("long")), " "))
+		fmt.Println(strings.Join(needsOf(asked.tier, packages, asked.has("long"), asked.value("run")), " "))
 		return nil
 	}
 	env, err := environment(asked)

@@ -67,6 +67,21 @@ func (r request) has(flag string) bool {
 	})
 }
 
+// value returns the last one that a flag is given, or "".
+func (r request) value(flag string) (value string) {
+	for i, arg := range r.flags {
+		name, attached, hasEquals := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		switch {
+		case !strings.HasPrefix(arg, "-") || name != flag:
+		case hasEquals:
+			value = attached
+		case i+1 < len(r.flags):
+			value = r.flags[i+1]
+		}
+	}
+	return value
+}
+
 // packages expands the patterns. One that does not load stays in the list, so that go test reports it.
 func (r request) packages() ([]string, error) {
 	list := exec.Command("go", append([]string{"list", "-e", "-find"}, r.patterns...)...)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -80,10 +81,10 @@ func inStartingOrder(wanted tier.Tier, packages []string) []string {
 }
 
 // needsOf returns the arguments of test/setup for one tier of some packages.
-func needsOf(wanted tier.Tier, packages []string, isLong bool) []string {
+func needsOf(wanted tier.Tier, packages []string, isLong bool, run string) []string {
 	var needs []string
 	for _, s := range tier.Suites {
-		if !s.IsIn(wanted) || !slices.ContainsFunc(packages, s.Includes) {
+		if !s.IsIn(wanted) || !slices.ContainsFunc(packages, s.Includes) || leavesOut(run, s) {
 			continue
 		}
 		needs = append(needs, strings.Fields(s.Needs)...)
@@ -93,6 +94,18 @@ func needsOf(wanted tier.Tier, packages []string, isLong bool) []string {
 	}
 	slices.Sort(needs)
 	return append([]string{"base"}, slices.Compact(needs)...)
+}
+
+// leavesOut reports whether the value of -run certainly does not select a row's test. Some rows need a former release, which takes
+// minutes to build.
+func leavesOut(run string, s tier.Suite) bool {
+	isOneName := s.Test != "" && regexp.QuoteMeta(s.Test) == s.Test
+	if !isOneName || strings.Contains(run, "/") {
+		return false
+	}
+
+	matches, err := regexp.MatchString(run, s.Test)
+	return err == nil && !matches
 }
 
 // tiersAfter returns the tiers to which a run leaves tests.

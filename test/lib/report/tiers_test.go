@@ -66,9 +66,28 @@ func TestBatchesAndNeeds(t *testing.T) {
 				calls += fmt.Sprint(b.arguments())
 			}
 
-			needs := strings.Join(needsOf(test.tier, packages, false), " ")
+			needs := strings.Join(needsOf(test.tier, packages, false, ""), " ")
 			if calls != test.calls || needs != test.needs {
 				t.Errorf("got %s with %q, want %s with %q", calls, needs, test.calls, test.needs)
+			}
+		})
+	}
+}
+
+func TestNamedTestsGetOnlyTheirNeeds(t *testing.T) {
+	for _, test := range []struct {
+		name  string
+		flags []string
+		needs string
+	}{
+		{name: "all", needs: "base b6e72e8f plugins"},
+		{name: "another test", flags: []string{"-run", "TestAccess"}, needs: "base plugins"},
+		{name: "that test", flags: []string{"-run=Access|AfterRecovery"}, needs: "base b6e72e8f plugins"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			run := request{flags: test.flags}.value("run")
+			if got := strings.Join(needsOf(tier.All, []string{"skein/test/e2e"}, false, run), " "); got != test.needs {
+				t.Errorf("got %q, want %q", got, test.needs)
 			}
 		})
 	}
