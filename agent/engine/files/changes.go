@@ -44,7 +44,9 @@ func OpenLayers(mounts []runtime.Mount) (Layers, error) {
 
 // Close closes the directories.
 func (l Layers) Close() {
-	l.upper.Close()
+	if l.upper != nil {
+		l.upper.Close()
+	}
 	if l.lower != nil {
 		l.lower.Close()
 	}

@@ -66,6 +66,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	vs := &Service{cfg: cfg}
 	vs.Sync = volumesync.New(&disk{vs: vs}, cfg.Leases, cfg.Logger)
+	vs.Sync.AddedFiles = vs.addedFiles
 	vs.unwritten = unwritten.Open(cfg.BaselineDir, vs.Sync.Changed, cfg.Logger)
 	return vs
 }

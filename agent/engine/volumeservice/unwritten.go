@@ -1,7 +1,6 @@
 package volumeservice
 
 import (
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -74,17 +73,7 @@ func (vs *Service) allowMountPoints(r record.Container) {
 }
 
 func pathsMadeAtStart(r record.Container) []string {
-	paths := slices.AppendSeq([]string{r.Config.WorkingDir}, maps.Keys(r.HostConfig.Tmpfs))
-	for _, v := range r.Volumes {
-		paths = append(paths, v.Target)
-	}
-	for _, m := range r.HostConfig.Mounts {
-		paths = append(paths, m.Target)
-	}
-	for _, f := range r.Files {
-		paths = append(paths, f.Target)
-	}
-	return paths
+	return append(mountTargets(r), r.Config.WorkingDir)
 }
 
 // recheckAfterEnd looks for writes of an ended container that caused no event.

@@ -81,6 +81,8 @@ type Syncer struct {
 	volumepb.UnimplementedNodeVolumesServer
 	// IsMember reports whether the node belongs to a cluster, also while Run does not run, as on a locked manager. Set it before use.
 	IsMember func() bool
+	// AddedFiles answers FindAddedFiles, which needs containers and images. Set it before use.
+	AddedFiles func(context.Context, *volumepb.AddedFilesQuestion) (examples []string, _ error)
 
 	disk    Disk
 	leases  Leases
@@ -323,6 +325,12 @@ func (s *Syncer) Remove(ctx context.Context, r *volumepb.RemoveRequest) (*volume
 	}
 	_, err := s.InUse(ctx) // so the leader knows before the answer
 	return &volumepb.Done{}, api.ToGRPC(err)
+}
+
+// FindAddedFiles implements volumepb.NodeVolumesServer.
+func (s *Syncer) FindAddedFiles(ctx context.Context, q *volumepb.AddedFilesQuestion) (*volumepb.AddedFiles, error) {
+	examples, err := s.AddedFiles(ctx, q)
+	return &volumepb.AddedFiles{Examples: examples}, api.ToGRPC(err)
 }
 
 // Prepare returns nil when a task may have a container with this data, and what is absent of it may be created. The leader's answer is nil

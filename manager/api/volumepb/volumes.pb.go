@@ -23,6 +23,128 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// AddedFilesQuestion asks for the regular files at a path of a task that its image has not brought.
+type AddedFilesQuestion struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TaskId  string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"` // if the node has no container of it, no file counts as the image's
+	Path    string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                   // in the container
+	Volume  string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`               // or the path of a bind, that has the files; empty: the container's own layer
+	Subpath string                 `protobuf:"bytes,4,opt,name=subpath,proto3" json:"subpath,omitempty"`             // where the path is in that volume
+	// Folders with these names, and the paths of caches, are left out. If the list is empty, all folders count.
+	ScratchNames  []string `protobuf:"bytes,5,rep,name=scratch_names,json=scratchNames,proto3" json:"scratch_names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddedFilesQuestion) Reset() {
+	*x = AddedFilesQuestion{}
+	mi := &file_volumes_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddedFilesQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddedFilesQuestion) ProtoMessage() {}
+
+func (x *AddedFilesQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddedFilesQuestion.ProtoReflect.Descriptor instead.
+func (*AddedFilesQuestion) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *AddedFilesQuestion) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *AddedFilesQuestion) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *AddedFilesQuestion) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *AddedFilesQuestion) GetSubpath() string {
+	if x != nil {
+		return x.Subpath
+	}
+	return ""
+}
+
+func (x *AddedFilesQuestion) GetScratchNames() []string {
+	if x != nil {
+		return x.ScratchNames
+	}
+	return nil
+}
+
+type AddedFiles struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Examples      []string               `protobuf:"bytes,1,rep,name=examples,proto3" json:"examples,omitempty"` // a few paths in the container; empty: there are none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddedFiles) Reset() {
+	*x = AddedFiles{}
+	mi := &file_volumes_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddedFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddedFiles) ProtoMessage() {}
+
+func (x *AddedFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddedFiles.ProtoReflect.Descriptor instead.
+func (*AddedFiles) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *AddedFiles) GetExamples() []string {
+	if x != nil {
+		return x.Examples
+	}
+	return nil
+}
+
 // PathQuestion asks about a path of the node that a deploy would bind.
 type PathQuestion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -34,7 +156,7 @@ type PathQuestion struct {
 
 func (x *PathQuestion) Reset() {
 	*x = PathQuestion{}
-	mi := &file_volumes_proto_msgTypes[0]
+	mi := &file_volumes_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +168,7 @@ func (x *PathQuestion) String() string {
 func (*PathQuestion) ProtoMessage() {}
 
 func (x *PathQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[0]
+	mi := &file_volumes_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +181,7 @@ func (x *PathQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathQuestion.ProtoReflect.Descriptor instead.
 func (*PathQuestion) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{0}
+	return file_volumes_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PathQuestion) GetPath() string {
@@ -88,7 +210,7 @@ type FileSample struct {
 
 func (x *FileSample) Reset() {
 	*x = FileSample{}
-	mi := &file_volumes_proto_msgTypes[1]
+	mi := &file_volumes_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -100,7 +222,7 @@ func (x *FileSample) String() string {
 func (*FileSample) ProtoMessage() {}
 
 func (x *FileSample) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[1]
+	mi := &file_volumes_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -113,7 +235,7 @@ func (x *FileSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileSample.ProtoReflect.Descriptor instead.
 func (*FileSample) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{1}
+	return file_volumes_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FileSample) GetName() string {
@@ -149,7 +271,7 @@ type PathAnswer struct {
 
 func (x *PathAnswer) Reset() {
 	*x = PathAnswer{}
-	mi := &file_volumes_proto_msgTypes[2]
+	mi := &file_volumes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -161,7 +283,7 @@ func (x *PathAnswer) String() string {
 func (*PathAnswer) ProtoMessage() {}
 
 func (x *PathAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[2]
+	mi := &file_volumes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -174,7 +296,7 @@ func (x *PathAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathAnswer.ProtoReflect.Descriptor instead.
 func (*PathAnswer) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{2}
+	return file_volumes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PathAnswer) GetHasFiles() bool {
@@ -221,7 +343,7 @@ type Found struct {
 
 func (x *Found) Reset() {
 	*x = Found{}
-	mi := &file_volumes_proto_msgTypes[3]
+	mi := &file_volumes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -233,7 +355,7 @@ func (x *Found) String() string {
 func (*Found) ProtoMessage() {}
 
 func (x *Found) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[3]
+	mi := &file_volumes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -246,7 +368,7 @@ func (x *Found) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Found.ProtoReflect.Descriptor instead.
 func (*Found) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{3}
+	return file_volumes_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Found) GetName() string {
@@ -359,7 +481,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_volumes_proto_msgTypes[4]
+	mi := &file_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +493,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[4]
+	mi := &file_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +506,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{4}
+	return file_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Stamp) GetName() string {
@@ -423,7 +545,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -435,7 +557,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -448,7 +570,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{5}
+	return file_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReportRequest) GetNodeId() string {
@@ -510,7 +632,7 @@ type Untracked struct {
 
 func (x *Untracked) Reset() {
 	*x = Untracked{}
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +644,7 @@ func (x *Untracked) String() string {
 func (*Untracked) ProtoMessage() {}
 
 func (x *Untracked) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +657,7 @@ func (x *Untracked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Untracked.ProtoReflect.Descriptor instead.
 func (*Untracked) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{6}
+	return file_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Untracked) GetNames() []string {
@@ -560,7 +682,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +694,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +707,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{7}
+	return file_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ClaimRequest) GetNodeId() string {
@@ -648,7 +770,7 @@ type Database struct {
 
 func (x *Database) Reset() {
 	*x = Database{}
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +782,7 @@ func (x *Database) String() string {
 func (*Database) ProtoMessage() {}
 
 func (x *Database) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +795,7 @@ func (x *Database) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Database.ProtoReflect.Descriptor instead.
 func (*Database) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{8}
+	return file_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Database) GetProgram() string {
@@ -707,7 +829,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +841,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +854,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{9}
+	return file_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Answer) GetStamps() []*Stamp {
@@ -809,7 +931,7 @@ type MissingFolder struct {
 
 func (x *MissingFolder) Reset() {
 	*x = MissingFolder{}
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +943,7 @@ func (x *MissingFolder) String() string {
 func (*MissingFolder) ProtoMessage() {}
 
 func (x *MissingFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +956,7 @@ func (x *MissingFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFolder.ProtoReflect.Descriptor instead.
 func (*MissingFolder) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{10}
+	return file_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MissingFolder) GetPath() string {
@@ -874,7 +996,7 @@ type Switch struct {
 
 func (x *Switch) Reset() {
 	*x = Switch{}
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +1008,7 @@ func (x *Switch) String() string {
 func (*Switch) ProtoMessage() {}
 
 func (x *Switch) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +1021,7 @@ func (x *Switch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Switch.ProtoReflect.Descriptor instead.
 func (*Switch) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{11}
+	return file_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Switch) GetStamp() *Stamp {
@@ -962,7 +1084,7 @@ type ReplaceRequest struct {
 
 func (x *ReplaceRequest) Reset() {
 	*x = ReplaceRequest{}
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1096,7 @@ func (x *ReplaceRequest) String() string {
 func (*ReplaceRequest) ProtoMessage() {}
 
 func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1109,7 @@ func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{12}
+	return file_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplaceRequest) GetNodeId() string {
@@ -1021,7 +1143,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1155,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1168,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{13}
+	return file_volumes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Replaced) GetAside() string {
@@ -1074,7 +1196,7 @@ type SeedConflicts struct {
 
 func (x *SeedConflicts) Reset() {
 	*x = SeedConflicts{}
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1208,7 @@ func (x *SeedConflicts) String() string {
 func (*SeedConflicts) ProtoMessage() {}
 
 func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1221,7 @@ func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflicts.ProtoReflect.Descriptor instead.
 func (*SeedConflicts) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{14}
+	return file_volumes_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SeedConflicts) GetNodeId() string {
@@ -1135,7 +1257,7 @@ type SeedConflict struct {
 
 func (x *SeedConflict) Reset() {
 	*x = SeedConflict{}
-	mi := &file_volumes_proto_msgTypes[15]
+	mi := &file_volumes_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1147,7 +1269,7 @@ func (x *SeedConflict) String() string {
 func (*SeedConflict) ProtoMessage() {}
 
 func (x *SeedConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[15]
+	mi := &file_volumes_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1160,7 +1282,7 @@ func (x *SeedConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflict.ProtoReflect.Descriptor instead.
 func (*SeedConflict) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{15}
+	return file_volumes_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SeedConflict) GetTarget() string {
@@ -1193,7 +1315,7 @@ type SeedResolution struct {
 
 func (x *SeedResolution) Reset() {
 	*x = SeedResolution{}
-	mi := &file_volumes_proto_msgTypes[16]
+	mi := &file_volumes_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1327,7 @@ func (x *SeedResolution) String() string {
 func (*SeedResolution) ProtoMessage() {}
 
 func (x *SeedResolution) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[16]
+	mi := &file_volumes_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1340,7 @@ func (x *SeedResolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedResolution.ProtoReflect.Descriptor instead.
 func (*SeedResolution) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{16}
+	return file_volumes_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SeedResolution) GetReplace() []string {
@@ -1240,7 +1362,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_volumes_proto_msgTypes[17]
+	mi := &file_volumes_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1252,7 +1374,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[17]
+	mi := &file_volumes_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1387,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{17}
+	return file_volumes_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RefreshRequest) GetMeasure() bool {
@@ -1305,7 +1427,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_volumes_proto_msgTypes[18]
+	mi := &file_volumes_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1439,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[18]
+	mi := &file_volumes_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1452,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{18}
+	return file_volumes_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveRequest) GetName() string {
@@ -1349,7 +1471,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_volumes_proto_msgTypes[19]
+	mi := &file_volumes_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1483,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[19]
+	mi := &file_volumes_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1496,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{19}
+	return file_volumes_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Done) GetKnowsInner() bool {
@@ -1388,7 +1510,16 @@ var File_volumes_proto protoreflect.FileDescriptor
 
 const file_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\rvolumes.proto\x12\x10skein.volumes.v1\"Z\n" +
+	"\rvolumes.proto\x12\x10skein.volumes.v1\"\x98\x01\n" +
+	"\x12AddedFilesQuestion\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
+	"\x06volume\x18\x03 \x01(\tR\x06volume\x12\x18\n" +
+	"\asubpath\x18\x04 \x01(\tR\asubpath\x12#\n" +
+	"\rscratch_names\x18\x05 \x03(\tR\fscratchNames\"(\n" +
+	"\n" +
+	"AddedFiles\x12\x1a\n" +
+	"\bexamples\x18\x01 \x03(\tR\bexamples\"Z\n" +
 	"\fPathQuestion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x126\n" +
 	"\asamples\x18\x02 \x03(\v2\x1c.skein.volumes.v1.FileSampleR\asamples\"P\n" +
@@ -1510,11 +1641,12 @@ const file_volumes_proto_rawDesc = "" +
 	"\x06Report\x12\x1f.skein.volumes.v1.ReportRequest\x1a\x18.skein.volumes.v1.Answer\x12A\n" +
 	"\x05Claim\x12\x1e.skein.volumes.v1.ClaimRequest\x1a\x18.skein.volumes.v1.Answer\x12G\n" +
 	"\aReplace\x12 .skein.volumes.v1.ReplaceRequest\x1a\x1a.skein.volumes.v1.Replaced\x12Q\n" +
-	"\fResolveSeeds\x12\x1f.skein.volumes.v1.SeedConflicts\x1a .skein.volumes.v1.SeedResolution2\xe2\x01\n" +
+	"\fResolveSeeds\x12\x1f.skein.volumes.v1.SeedConflicts\x1a .skein.volumes.v1.SeedResolution2\xb8\x02\n" +
 	"\vNodeVolumes\x12C\n" +
 	"\aRefresh\x12 .skein.volumes.v1.RefreshRequest\x1a\x16.skein.volumes.v1.Done\x12A\n" +
 	"\x06Remove\x12\x1f.skein.volumes.v1.RemoveRequest\x1a\x16.skein.volumes.v1.Done\x12K\n" +
-	"\vInspectPath\x12\x1e.skein.volumes.v1.PathQuestion\x1a\x1c.skein.volumes.v1.PathAnswerB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
+	"\vInspectPath\x12\x1e.skein.volumes.v1.PathQuestion\x1a\x1c.skein.volumes.v1.PathAnswer\x12T\n" +
+	"\x0eFindAddedFiles\x12$.skein.volumes.v1.AddedFilesQuestion\x1a\x1c.skein.volumes.v1.AddedFilesB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
 
 var (
 	file_volumes_proto_rawDescOnce sync.Once
@@ -1528,65 +1660,69 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_volumes_proto_goTypes = []any{
-	(*PathQuestion)(nil),   // 0: skein.volumes.v1.PathQuestion
-	(*FileSample)(nil),     // 1: skein.volumes.v1.FileSample
-	(*PathAnswer)(nil),     // 2: skein.volumes.v1.PathAnswer
-	(*Found)(nil),          // 3: skein.volumes.v1.Found
-	(*Stamp)(nil),          // 4: skein.volumes.v1.Stamp
-	(*ReportRequest)(nil),  // 5: skein.volumes.v1.ReportRequest
-	(*Untracked)(nil),      // 6: skein.volumes.v1.Untracked
-	(*ClaimRequest)(nil),   // 7: skein.volumes.v1.ClaimRequest
-	(*Database)(nil),       // 8: skein.volumes.v1.Database
-	(*Answer)(nil),         // 9: skein.volumes.v1.Answer
-	(*MissingFolder)(nil),  // 10: skein.volumes.v1.MissingFolder
-	(*Switch)(nil),         // 11: skein.volumes.v1.Switch
-	(*ReplaceRequest)(nil), // 12: skein.volumes.v1.ReplaceRequest
-	(*Replaced)(nil),       // 13: skein.volumes.v1.Replaced
-	(*SeedConflicts)(nil),  // 14: skein.volumes.v1.SeedConflicts
-	(*SeedConflict)(nil),   // 15: skein.volumes.v1.SeedConflict
-	(*SeedResolution)(nil), // 16: skein.volumes.v1.SeedResolution
-	(*RefreshRequest)(nil), // 17: skein.volumes.v1.RefreshRequest
-	(*RemoveRequest)(nil),  // 18: skein.volumes.v1.RemoveRequest
-	(*Done)(nil),           // 19: skein.volumes.v1.Done
-	nil,                    // 20: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	nil,                    // 21: skein.volumes.v1.Switch.LabelsEntry
+	(*AddedFilesQuestion)(nil), // 0: skein.volumes.v1.AddedFilesQuestion
+	(*AddedFiles)(nil),         // 1: skein.volumes.v1.AddedFiles
+	(*PathQuestion)(nil),       // 2: skein.volumes.v1.PathQuestion
+	(*FileSample)(nil),         // 3: skein.volumes.v1.FileSample
+	(*PathAnswer)(nil),         // 4: skein.volumes.v1.PathAnswer
+	(*Found)(nil),              // 5: skein.volumes.v1.Found
+	(*Stamp)(nil),              // 6: skein.volumes.v1.Stamp
+	(*ReportRequest)(nil),      // 7: skein.volumes.v1.ReportRequest
+	(*Untracked)(nil),          // 8: skein.volumes.v1.Untracked
+	(*ClaimRequest)(nil),       // 9: skein.volumes.v1.ClaimRequest
+	(*Database)(nil),           // 10: skein.volumes.v1.Database
+	(*Answer)(nil),             // 11: skein.volumes.v1.Answer
+	(*MissingFolder)(nil),      // 12: skein.volumes.v1.MissingFolder
+	(*Switch)(nil),             // 13: skein.volumes.v1.Switch
+	(*ReplaceRequest)(nil),     // 14: skein.volumes.v1.ReplaceRequest
+	(*Replaced)(nil),           // 15: skein.volumes.v1.Replaced
+	(*SeedConflicts)(nil),      // 16: skein.volumes.v1.SeedConflicts
+	(*SeedConflict)(nil),       // 17: skein.volumes.v1.SeedConflict
+	(*SeedResolution)(nil),     // 18: skein.volumes.v1.SeedResolution
+	(*RefreshRequest)(nil),     // 19: skein.volumes.v1.RefreshRequest
+	(*RemoveRequest)(nil),      // 20: skein.volumes.v1.RemoveRequest
+	(*Done)(nil),               // 21: skein.volumes.v1.Done
+	nil,                        // 22: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	nil,                        // 23: skein.volumes.v1.Switch.LabelsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
-	1,  // 0: skein.volumes.v1.PathQuestion.samples:type_name -> skein.volumes.v1.FileSample
-	3,  // 1: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
-	4,  // 2: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
-	20, // 3: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	4,  // 4: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
-	6,  // 5: skein.volumes.v1.ReportRequest.untracked:type_name -> skein.volumes.v1.Untracked
-	3,  // 6: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
-	4,  // 7: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
-	8,  // 8: skein.volumes.v1.ClaimRequest.database:type_name -> skein.volumes.v1.Database
-	4,  // 9: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
-	11, // 10: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
-	10, // 11: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
-	4,  // 12: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	21, // 13: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	4,  // 14: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
-	15, // 15: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
-	11, // 16: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	5,  // 17: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	7,  // 18: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	12, // 19: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	14, // 20: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
-	17, // 21: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	18, // 22: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	0,  // 23: skein.volumes.v1.NodeVolumes.InspectPath:input_type -> skein.volumes.v1.PathQuestion
-	9,  // 24: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	9,  // 25: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	13, // 26: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	16, // 27: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
-	19, // 28: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	19, // 29: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	2,  // 30: skein.volumes.v1.NodeVolumes.InspectPath:output_type -> skein.volumes.v1.PathAnswer
-	24, // [24:31] is the sub-list for method output_type
-	17, // [17:24] is the sub-list for method input_type
+	3,  // 0: skein.volumes.v1.PathQuestion.samples:type_name -> skein.volumes.v1.FileSample
+	5,  // 1: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
+	6,  // 2: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
+	22, // 3: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	6,  // 4: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
+	8,  // 5: skein.volumes.v1.ReportRequest.untracked:type_name -> skein.volumes.v1.Untracked
+	5,  // 6: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
+	6,  // 7: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
+	10, // 8: skein.volumes.v1.ClaimRequest.database:type_name -> skein.volumes.v1.Database
+	6,  // 9: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
+	13, // 10: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
+	12, // 11: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
+	6,  // 12: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
+	23, // 13: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	6,  // 14: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
+	17, // 15: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
+	13, // 16: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	7,  // 17: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	9,  // 18: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	14, // 19: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	16, // 20: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
+	19, // 21: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	20, // 22: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	2,  // 23: skein.volumes.v1.NodeVolumes.InspectPath:input_type -> skein.volumes.v1.PathQuestion
+	0,  // 24: skein.volumes.v1.NodeVolumes.FindAddedFiles:input_type -> skein.volumes.v1.AddedFilesQuestion
+	11, // 25: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	11, // 26: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	15, // 27: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	18, // 28: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
+	21, // 29: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	21, // 30: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	4,  // 31: skein.volumes.v1.NodeVolumes.InspectPath:output_type -> skein.volumes.v1.PathAnswer
+	1,  // 32: skein.volumes.v1.NodeVolumes.FindAddedFiles:output_type -> skein.volumes.v1.AddedFiles
+	25, // [25:33] is the sub-list for method output_type
+	17, // [17:25] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
 	17, // [17:17] is the sub-list for extension extendee
 	0,  // [0:17] is the sub-list for field type_name
@@ -1603,7 +1739,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

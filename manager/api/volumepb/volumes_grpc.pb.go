@@ -249,9 +249,10 @@ var Volumes_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	NodeVolumes_Refresh_FullMethodName     = "/skein.volumes.v1.NodeVolumes/Refresh"
-	NodeVolumes_Remove_FullMethodName      = "/skein.volumes.v1.NodeVolumes/Remove"
-	NodeVolumes_InspectPath_FullMethodName = "/skein.volumes.v1.NodeVolumes/InspectPath"
+	NodeVolumes_Refresh_FullMethodName        = "/skein.volumes.v1.NodeVolumes/Refresh"
+	NodeVolumes_Remove_FullMethodName         = "/skein.volumes.v1.NodeVolumes/Remove"
+	NodeVolumes_InspectPath_FullMethodName    = "/skein.volumes.v1.NodeVolumes/InspectPath"
+	NodeVolumes_FindAddedFiles_FullMethodName = "/skein.volumes.v1.NodeVolumes/FindAddedFiles"
 )
 
 // NodeVolumesClient is the client API for NodeVolumes service.
@@ -264,6 +265,8 @@ type NodeVolumesClient interface {
 	Remove(ctx context.Context, in *RemoveRequest, opts ...grpc.CallOption) (*Done, error)
 	// InspectPath changes nothing, and reads no content.
 	InspectPath(ctx context.Context, in *PathQuestion, opts ...grpc.CallOption) (*PathAnswer, error)
+	// FindAddedFiles does neither. It fails if it cannot tell, as in a tree that is too large. Nodes of 0.16.0 lack it.
+	FindAddedFiles(ctx context.Context, in *AddedFilesQuestion, opts ...grpc.CallOption) (*AddedFiles, error)
 }
 
 type nodeVolumesClient struct {
@@ -304,6 +307,16 @@ func (c *nodeVolumesClient) InspectPath(ctx context.Context, in *PathQuestion, o
 	return out, nil
 }
 
+func (c *nodeVolumesClient) FindAddedFiles(ctx context.Context, in *AddedFilesQuestion, opts ...grpc.CallOption) (*AddedFiles, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddedFiles)
+	err := c.cc.Invoke(ctx, NodeVolumes_FindAddedFiles_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeVolumesServer is the server API for NodeVolumes service.
 // All implementations must embed UnimplementedNodeVolumesServer
 // for forward compatibility.
@@ -314,6 +327,8 @@ type NodeVolumesServer interface {
 	Remove(context.Context, *RemoveRequest) (*Done, error)
 	// InspectPath changes nothing, and reads no content.
 	InspectPath(context.Context, *PathQuestion) (*PathAnswer, error)
+	// FindAddedFiles does neither. It fails if it cannot tell, as in a tree that is too large. Nodes of 0.16.0 lack it.
+	FindAddedFiles(context.Context, *AddedFilesQuestion) (*AddedFiles, error)
 	mustEmbedUnimplementedNodeVolumesServer()
 }
 
@@ -332,6 +347,9 @@ func (UnimplementedNodeVolumesServer) Remove(context.Context, *RemoveRequest) (*
 }
 func (UnimplementedNodeVolumesServer) InspectPath(context.Context, *PathQuestion) (*PathAnswer, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method InspectPath not implemented")
+}
+func (UnimplementedNodeVolumesServer) FindAddedFiles(context.Context, *AddedFilesQuestion) (*AddedFiles, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method FindAddedFiles not implemented")
 }
 func (UnimplementedNodeVolumesServer) mustEmbedUnimplementedNodeVolumesServer() {}
 func (UnimplementedNodeVolumesServer) testEmbeddedByValue()                     {}
@@ -408,6 +426,24 @@ func _NodeVolumes_InspectPath_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeVolumes_FindAddedFiles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddedFilesQuestion)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeVolumesServer).FindAddedFiles(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeVolumes_FindAddedFiles_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeVolumesServer).FindAddedFiles(ctx, req.(*AddedFilesQuestion))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeVolumes_ServiceDesc is the grpc.ServiceDesc for NodeVolumes service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -426,6 +462,10 @@ var NodeVolumes_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "InspectPath",
 			Handler:    _NodeVolumes_InspectPath_Handler,
+		},
+		{
+			MethodName: "FindAddedFiles",
+			Handler:    _NodeVolumes_FindAddedFiles_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -70,7 +70,9 @@ func rules() map[string]rule {
 		volumepb.Volumes_Claim_FullMethodName:           {who: nodes, speaksFor: nodeOf},
 		volumepb.NodeVolumes_Refresh_FullMethodName:     {who: managers},
 		volumepb.NodeVolumes_InspectPath_FullMethodName: {who: managers},
-		volumepb.NodeVolumes_Remove_FullMethodName:      {who: managers},
+
+		volumepb.NodeVolumes_FindAddedFiles_FullMethodName: {who: managers},
+		volumepb.NodeVolumes_Remove_FullMethodName:         {who: managers},
 
 		volumepb.Volumes_ResolveSeeds_FullMethodName: {who: nodes, speaksFor: nodeOf},
 

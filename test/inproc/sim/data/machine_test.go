@@ -347,6 +347,10 @@ func (toNode) InspectPath(context.Context, *volumepb.PathQuestion, ...grpc.CallO
 	return nil, errors.New("a model machine has no paths")
 }
 
+func (toNode) FindAddedFiles(context.Context, *volumepb.AddedFilesQuestion, ...grpc.CallOption) (*volumepb.AddedFiles, error) {
+	return nil, errors.New("a model machine has no files")
+}
+
 // machine finds one by its id in the cluster. The caller has the lock.
 func (w *world) machine(id string) *machine {
 	if i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.id == id }); i >= 0 {
