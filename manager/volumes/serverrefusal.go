@@ -25,7 +25,7 @@ const (
 	maxPredictedSlots = 16
 )
 
-// CheckServers refuses a change that gives a database a second replica by accident, or makes a server wait for the directory of another.
+// CheckServers refuses a change that gives a database or a broker a second replica by accident, or makes a server wait for the directory of another.
 // What was so before the change passes. next has the new specs by name, with nil for a service that is removed. To name a service of a
 // stopped stack is to start it.
 func CheckServers(tx store.ReadTx, fits Fits, next map[string]*swarm.ServiceSpec) error {
@@ -36,7 +36,7 @@ func CheckServers(tx store.ReadTx, fits Fits, next map[string]*swarm.ServiceSpec
 		if next[name] == nil {
 			continue
 		}
-		s, isServer := change.after.serverIn(next[name])
+		s, isServer := change.after.replicatedServerIn(next[name])
 		if !isServer {
 			continue
 		}
@@ -49,6 +49,14 @@ func CheckServers(tx store.ReadTx, fits Fits, next map[string]*swarm.ServiceSpec
 		}
 	}
 	return nil
+}
+
+// replicatedServerIn is serverIn, and also finds the servers that have no directory to fight over, but whose replicas would split their clients.
+func (c *Catalog) replicatedServerIn(spec *swarm.ServiceSpec) (_ volume.Server, found bool) {
+	if s, found := c.serverIn(spec); found {
+		return s, true
+	}
+	return volume.BrokerOf(containerOf(spec))
 }
 
 // serverChange is the cluster before and after a change.
@@ -67,13 +75,17 @@ func (ch serverChange) checkReplicas(spec *swarm.ServiceSpec, s volume.Server) e
 	var hadSeveral bool
 	var waitedBefore int
 	old := ch.specBefore(spec.Name)
-	if was, isServer := ch.before.serverIn(old); isServer {
-		hadSeveral = hasSeveralByAccident(old, was)
+	if was, isServer := ch.before.replicatedServerIn(old); isServer {
+		beginsToKeepData := was.IsCache && !s.IsCache
+		hadSeveral = hasSeveralByAccident(old, was) && !beginsToKeepData
 		waitedBefore = ch.before.countWaitingReplicas(old, was)
 	}
 
 	gainsSecond := hasSeveralByAccident(spec, s) && !hadSeveral
 	switch {
+	case gainsSecond && s.IsCache:
+		return errkind.Precondition("service %s would run a second %s with keys of its own, and each client would reach either one. "+
+			"Keep one replica, or add a service whose replicas follow it by --replicaof", spec.Name, s.Product)
 	case gainsSecond && s.Directory == "":
 		return errkind.Precondition("service %s would run a second %s with data of its own, and each client would reach either one. %s",
 			spec.Name, s.Product, howToReplicate)
@@ -87,7 +99,8 @@ func (ch serverChange) checkReplicas(spec *swarm.ServiceSpec, s volume.Server) e
 
 // hasSeveralByAccident reports whether a database may get several replicas although nothing in its spec prepares for that.
 func hasSeveralByAccident(spec *swarm.ServiceSpec, s volume.Server) bool {
-	if s.IsCache || store.IsJob(spec) || isGlobal(spec) || mostReplicas(spec) <= 1 {
+	isFollower := s.FollowsPrimary && s.Directory == ""
+	if isFollower || store.IsJob(spec) || isGlobal(spec) || mostReplicas(spec) <= 1 {
 		return false
 	}
 

@@ -322,6 +322,10 @@ func TestASecondReplicaIsRefused(t *testing.T) {
 		s.Labels["skein.autoscale.cpu"] = "70%"
 	}
 
+	following := func(s *swarm.ServiceSpec) {
+		s.TaskTemplate.ContainerSpec.Env = []string{"REDIS_REPLICATION_MODE=replica"}
+	}
+
 	asBitnami := func(spec *swarm.ServiceSpec) {
 		spec.TaskTemplate.ContainerSpec.Image = "bitnami/postgresql:17"
 		spec.TaskTemplate.ContainerSpec.Mounts[0].Target = "/bitnami/postgresql"
@@ -350,10 +354,27 @@ func TestASecondReplicaIsRefused(t *testing.T) {
 		{name: "spread over the nodes", change: edits{two, spread}},
 		{name: "spread over too few", change: edits{three, spread}, refused: true},
 		{name: "spread on NFS", before: edits{onNFS}, change: edits{two, spread}, refused: true},
-		{name: "of a cache", before: edits{asRedis, withoutMounts}, change: edits{three}},
+		{name: "of a cache", before: edits{asRedis, withoutMounts}, change: edits{three}, refused: true},
+		{name: "of a cache that has two", before: edits{asRedis, withoutMounts, two}, change: edits{three}},
+		{name: "of a cache that has two, and begins to persist", before: edits{asRedis, withoutMounts, two}, change: edits{running("--appendonly", "yes")}, refused: true},
+		{name: "of a cache for each node", before: edits{asRedis, withoutMounts}, change: edits{two, placed(swarm.Placement{MaxReplicas: 1})}},
+		{name: "of a Redis in a script", before: edits{asRedis, withoutMounts, running("sh", "-c", "cd /; redis-server")}, change: edits{two}, refused: true},
+		{name: "of a Redis benchmark", before: edits{asRedis, withoutMounts, running("redis-benchmark")}, change: edits{two}},
+		{name: "of a follower", before: edits{asRedis, withoutMounts, running("--replicaof", "redis", "6379", "--appendonly", "yes")}, change: edits{three}},
+		{name: "of a follower in a script", before: edits{asRedis, withoutMounts, running("sh", "-c", "cd /; redis-server --slaveof $H $P")}, change: edits{three}},
+		{name: "of a follower of no one", before: edits{asRedis, withoutMounts, running("--replicaof", "no", "one")}, change: edits{two}, refused: true},
+		{name: "of a follower with a folder", before: edits{asRedis, running("--replicaof", "redis", "6379")}, change: edits{two}, refused: true},
+		{name: "of Bitnami's follower", before: edits{ofImage("bitnami/redis"), withoutMounts, following}, change: edits{three}},
+		{name: "of Sentinel", before: edits{asRedis, running("redis-server", "/s.conf", "--sentinel")}, change: edits{three}},
+		{name: "of RabbitMQ", before: edits{ofImage("rabbitmq:4"), withoutMounts}, change: edits{two}, refused: true},
+		{name: "of RabbitMQ by the autoscaler", before: edits{ofImage("rabbitmq:4"), running("rabbitmq-server")}, change: edits{autoscaled}, refused: true},
+		{name: "of Kafka with a template", before: edits{ofImage("apache/kafka")}, change: edits{three, storedIn("/srv/k{{.Task.Slot}}")}},
+		{name: "of Kafka's consumer", before: edits{ofImage("apache/kafka"), withoutMounts, running("kafka-console-consumer.sh")}, change: edits{three}},
+		{name: "of NATS", before: edits{ofImage("nats"), withoutMounts}, change: edits{three}},
+		{name: "of NATS with a folder", before: edits{ofImage("nats")}, change: edits{three}, refused: true},
 		{name: "of a Redis that persists", before: edits{asRedis, withoutMounts, running("--appendonly", "yes")}, change: edits{two}, refused: true},
 		{name: "of a Redis with a folder", before: edits{asRedis}, change: edits{two}, refused: true},
-		{name: "of a Redis that saves nothing", before: edits{asRedis, running("--save", "")}, change: edits{three}},
+		{name: "of a Redis that saves nothing", before: edits{asRedis, running("--save", "")}, change: edits{three}, refused: true},
 		{name: "a new image for three", before: edits{three}, change: edits{ofImage("postgres:17.1")}},
 		{name: "from three to two", before: edits{three}, change: edits{two}},
 		{name: "from two to three", before: edits{two}, change: edits{three}, refused: true},

@@ -3,10 +3,13 @@ package knowndb
 // Redis is the name of the product that has rules of its own, since it may be a cache or keep data.
 const Redis = "Redis"
 
+// NATS is the name of the broker that may have plain replicas, as long as it has no volume.
+const NATS = "NATS"
+
 // products is the table. It leaves out the ports that web apps use too, such as ClickHouse's 8123 (Home Assistant) and MinIO's 9000.
 //
-// A Directory brings the rule of one server for a directory, which refuses plain replicas. So products whose replicas find each other
-// by themselves, such as Cassandra and Kafka, have none.
+// A Directory brings the rule of one server for a directory, which refuses plain replicas. So databases whose replicas find each other
+// by themselves, such as Cassandra, have none. Brokers are refused those by their Kind.
 var products = []Product{
 	{
 		Name: "PostgreSQL", Kind: Database,
@@ -17,7 +20,7 @@ var products = []Product{
 			},
 			{Repositories: []string{"timescaledb-ha"}, Directory: "/home/postgres/pgdata/data", DirectoryVariable: "PGDATA"},
 			{
-				Repositories: bitnami("postgresql", "postgresql-repmgr"),
+				Repositories: append(bitnami("postgresql", "postgresql-repmgr"), "postgresql"), // The last is a mirror's name for it.
 				Directory:    "/bitnami/postgresql/data", DirectoryVariable: "POSTGRESQL_DATA_DIR",
 				OwnLogin: &Login{ // Its local socket asks for the password, so there is no command.
 					User:         Setting{Variables: []string{"POSTGRESQL_USERNAME", "POSTGRESQL_USER", "POSTGRES_USER"}, Default: "postgres"},
@@ -235,7 +238,7 @@ var products = []Product{
 		Schemes:      []string{"kafka"},
 	},
 	{
-		Name: "NATS", Kind: Broker,
+		Name: NATS, Kind: Broker,
 		Layouts:      []Layout{{Repositories: []string{"nats"}}},
 		PrivatePorts: []uint32{4222, 8222},
 		Schemes:      []string{"nats"},

@@ -27,6 +27,8 @@ type Server struct {
 	Directory string
 	// IsCache marks a Redis that neither persists nor has a Directory.
 	IsCache bool
+	// FollowsPrimary marks a Redis that copies another one, so that all its replicas have the same keys.
+	FollowsPrimary bool
 	// MayShareDirectory marks a Redis that may have file names of its own. Several of those often use one folder.
 	MayShareDirectory bool
 }
@@ -52,6 +54,7 @@ func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found boo
 
 	persists := redisargs.AsksForPersistence(command, container.Env) || persistsByDefault(container)
 	s.IsCache = s.Product == knowndb.Redis && s.Directory == "" && !persists
+	s.FollowsPrimary = s.Product == knowndb.Redis && followsPrimary(container)
 	s.MayShareDirectory = s.Product == knowndb.Redis && mayChooseRedisFiles(container)
 	return s, true
 }

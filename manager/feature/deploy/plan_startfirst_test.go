@@ -39,7 +39,7 @@ func TestThePlannerChoosesTheOrder(t *testing.T) {
 		{name: "one replica on a port", options: []option{port(8080)}},
 		{name: "a writable path of the node", options: []option{two, binds("/srv/conf:/conf")}},
 		{name: "a volume", options: []option{two, withVolume("data")}},
-		{name: "a cache", options: []option{two, with(`"TaskTemplate":{"ContainerSpec":{"Image":"redis"}}`)}},
+		{name: "a cache", options: []option{two, with(`"TaskTemplate":{"ContainerSpec":{"Image":"redis","Args":["--replicaof","cache","6379"]}}`)}},
 		{name: "the replica's number", options: []option{two, with(`"TaskTemplate":{"ContainerSpec":{"Env":["SHARD={{.Task.Slot}}"]}}`)}},
 		{name: "a limit per node", options: []option{two, placed(`"MaxReplicas":1`)}},
 		{name: "a host port", options: []option{two, with(`"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":81,"PublishMode":"host"}]}`)}},
