@@ -3606,6 +3606,15 @@ components:
           description: Path counts from the top of the Git checkout if InCheckout is set, and else from where the deploy ran.
           type: string
       type: object
+    project.ImageDirectories:
+      description: ImageDirectories are the PGDATA that the images of a service have in their own environment.
+      properties:
+        Deployed:
+          description: Deployed is empty if that image has none, or cannot be read.
+          type: string
+        Next:
+          type: string
+      type: object
     project.Inputs:
       description: Inputs say which files of which project a stack is deployed from. Paths have slashes, and count from Folder.
       properties:
@@ -4180,6 +4189,13 @@ components:
         CheckoutCommit:
           description: CheckoutCommit is the ID of the commit that a promotion has its files from. Its Source has the commit of the images.
           type: string
+        ImageDirectories:
+          additionalProperties:
+            $ref: '#/components/schemas/project.ImageDirectories'
+          description: ImageDirectories has the services whose database may get another directory, if their next image has a PGDATA.
+          type:
+            - object
+            - "null"
         ImageVolumes:
           additionalProperties:
             items:

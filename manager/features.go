@@ -19,6 +19,7 @@ import (
 	"skein/manager/feature/canary"
 	"skein/manager/feature/certificates"
 	"skein/manager/feature/cron"
+	"skein/manager/feature/data/addedfiles"
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/data/csi"
 	"skein/manager/feature/data/leases"
@@ -42,6 +43,7 @@ import (
 	"skein/manager/feature/webhook"
 	"skein/manager/headroom"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // ACME is what a node allows for the certificates of routes. The daemon names it here, since it imports no feature.
@@ -49,6 +51,11 @@ type ACME = certificates.Config
 
 // stackVersions tells the clean-up of images, which is no feature, what deploys and rollbacks need.
 var stackVersions = deploy.VersionsToKeep
+
+// askForAddedFiles implements control.Config.AskForAddedFiles.
+func (m *Manager) askForAddedFiles(ctx context.Context, questions []volumes.FilesQuestion) volumes.AddedFiles {
+	return addedfiles.Ask(ctx, feature.Env{Store: m.store, DialNode: m.cfg.DialNode}, questions)
+}
 
 // addFeatures puts the parts above services together.
 func addFeatures(m *Manager, controlConfig control.Config) {

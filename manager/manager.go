@@ -186,7 +186,7 @@ func New(cfg Config) (*Manager, error) {
 	m.srv.users = users.New(m.store, group{m}.Linearize)
 	m.headroom = headroom.New(m.store, m.surveyHeadroom)
 	controlConfig := control.Config{
-		Headroom: m.headroom, CheckReturn: m.srv.images.CheckReturn,
+		Headroom: m.headroom, CheckReturn: m.srv.images.CheckReturn, AskForAddedFiles: m.askForAddedFiles,
 		Store: m.store, Managers: group{m}, Observer: m.observer, Reaches: m.reaches, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },

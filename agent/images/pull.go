@@ -70,7 +70,7 @@ func (b *Backend) Distribution(ctx context.Context, ref string, auth *registry.A
 	return registry.DistributionInspect{Descriptor: d, Platforms: platforms}, nil
 }
 
-// configAnnotations says which ports an image exposes, and which volumes it declares if this node does not have it.
+// configAnnotations says which ports an image exposes, and where it keeps data if this node does not have it.
 func (b *Backend) configAnnotations(ctx context.Context, ref string, auth *registry.AuthConfig) map[string]string {
 	local, err := b.Store.Get(ctx, ref)
 	config := local.Config.Config
@@ -86,6 +86,9 @@ func (b *Backend) configAnnotations(ctx context.Context, ref string, auth *regis
 	if isRemote {
 		text, _ := json.Marshal(config.Volumes) // It is a set of strings.
 		annotations[volume.AnnotationVolumes] = string(text)
+	}
+	if directory := volume.ImageDirectory(config.Env); isRemote && directory != "" {
+		annotations[volume.AnnotationDirectory] = directory
 	}
 	return annotations
 }

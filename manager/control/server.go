@@ -23,6 +23,7 @@ import (
 	"skein/manager/headroom"
 	"skein/manager/images/login"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -76,6 +77,8 @@ type Config struct {
 	CheckReturn func(ctx context.Context, current, earlier *swarm.ServiceSpec, auth []byte) error
 	// CallerChecksServers is for a plan, which calls volumes.CheckServers for its whole stack: one service may hand a database to another.
 	CallerChecksServers bool
+	// AskForAddedFiles asks the nodes before a scale-up. It is nil for a plan, whose gate does that.
+	AskForAddedFiles func(context.Context, []volumes.FilesQuestion) volumes.AddedFiles
 	// Clouds gets credentials for registries that take only short-lived ones; nil: for none.
 	Clouds *login.Client
 	// Headroom measures what the nodes have left. May be nil.

@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -14,6 +15,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/placeholder"
+	"skein/manager/api/volume"
 	"skein/manager/control/check"
 	"skein/manager/images"
 	"skein/manager/lineage"
@@ -29,7 +31,7 @@ import (
 
 // CreateService stores a new service.
 func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.Created, error) {
-	spec, err := s.decodeService(r.SpecJson)
+	spec, _, err := s.decodeService(r.SpecJson)
 	if err != nil {
 		return nil, err
 	}
@@ -105,15 +107,15 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	return &api.Created{Id: rec.Id, Warnings: append(warnings, ofRoutes...)}, nil
 }
 
-// decodeService reads and checks all of a spec that needs no look at other objects.
-func (s *Server) decodeService(specJSON []byte) (*swarm.ServiceSpec, error) {
+// decodeService reads and checks all of a spec that needs no look at other objects. It takes volume.LabelAllow out, and returns its value.
+func (s *Server) decodeService(specJSON []byte) (_ *swarm.ServiceSpec, allowed string, _ error) {
 	wire := struct {
 		swarm.ServiceSpec
 		// Networks is where clients of old put what belongs into the task template.
 		Networks []swarm.NetworkAttachmentConfig
 	}{}
 	if err := decode("service spec", specJSON, &wire); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	spec := &wire.ServiceSpec
 	if len(spec.TaskTemplate.Networks) == 0 {
@@ -122,27 +124,32 @@ func (s *Server) decodeService(specJSON []byte) (*swarm.ServiceSpec, error) {
 	if spec.Labels == nil { // as it is shown: what is shown and sent back must be no other spec
 		spec.Labels = map[string]string{}
 	}
+
+	allowed = spec.Labels[volume.LabelAllow]
+	delete(spec.Labels, volume.LabelAllow)
+
 	if err := validateService(spec); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	for _, check := range s.cfg.Checks {
 		if err := check(spec); err != nil {
 			if errdefs.IsNotImplemented(err) {
-				return nil, err
+				return nil, "", err
 			}
-			return nil, at{object: "service spec"}.bad(nil, "%s", err)
+			return nil, "", at{object: "service spec"}.bad(nil, "%s", err)
 		}
 	}
-	return spec, nil
+	return spec, allowed, nil
 }
 
 // UpdateService replaces a service's spec, or returns to the one before.
 func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.Updated, error) {
 	var spec *swarm.ServiceSpec
+	var allowed string
 	switch r.Rollback {
 	case "":
 		var err error
-		if spec, err = s.decodeService(r.SpecJson); err != nil {
+		if spec, allowed, err = s.decodeService(r.SpecJson); err != nil {
 			return nil, err
 		}
 	case "previous":
@@ -160,6 +167,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 	if err := s.checkImagesOfRollback(ctx, r); err != nil {
 		return nil, err
 	}
+	splitsFiles := s.checkScaleUp(ctx, r.Ref, spec, allowed)
 	facts := s.portFacts(ctx, spec, s.addedPorts(r.Ref, spec))
 	ctx, ofMemory := s.weighUpdate(ctx, r.Ref, spec)
 	var name string
@@ -193,12 +201,11 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			}
 			warnings = append(append(warnings, idle...), notices...)
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
-			warnings = append(warnings, volumes.ScaleUpWarnings(tx, old, spec)...)
 			if put, notices, err = updated(tx, old, spec, r.FromFile); err != nil {
 				return err
 			}
 			warnings = append(warnings, notices...)
-			err = s.checkServers(tx, lineage.DecodeSpec(put.GetPutService().GetSpecJson()))
+			err = cmp.Or(s.checkServers(tx, lineage.DecodeSpec(put.GetPutService().GetSpecJson())), splitsFiles)
 		} else {
 			put, warnings, err = s.rolledBack(tx, old, r)
 		}

@@ -22,7 +22,7 @@ type outcome string
 const (
 	stays    outcome = "goes to the node of the data"
 	anywhere outcome = "goes to any node"
-	warned   outcome = "goes to any node, with a warning"
+	allowed  outcome = "goes to any node, if that is allowed"
 	saved    outcome = "is backed up"
 	unsaved  outcome = "is not backed up"
 )
@@ -69,7 +69,7 @@ func TestWhatHappensToEachFormOfMount(t *testing.T) {
 		{"named", volumeOfStack("blog_data"), volume.StorageNamed, "blog_data", fate{stays, stays, anywhere, stays, stays, saved}},
 		{"fixed name", volumeOfStack("pgdata"), volume.StorageNamed, "pgdata", shared},
 		{"external", volumeNamed("pgdata"), volume.StorageNamed, "pgdata", shared},
-		{"anonymous", volumeNamed(""), volume.StorageAnonymous, anonymousAt("/data").Name, fate{stays, warned, anywhere, stays, stays, saved}},
+		{"anonymous", volumeNamed(""), volume.StorageAnonymous, anonymousAt("/data").Name, fate{stays, allowed, anywhere, stays, stays, saved}},
 		{"project folder", confFolder, volume.StorageHostPath, confFolder.Source, shared},
 		{"outside path", mount.Mount{Type: mount.TypeBind, Source: "/srv/data", Target: "/data"}, volume.StorageHostPath, "/srv/data", ofOneNode},
 		{"o=bind", volumeOn("none", "bind", "/srv/data"), volume.StorageBoundFolder, "/srv/data", ofOneNode},
@@ -136,14 +136,14 @@ func (f form) play(b blog) (got fate) {
 	b.put(changed)
 	got.deploy = b.placeOutcome("db", 1)
 
-	var warnings []string
-	b.read(func(tx store.ReadTx, _ *volumes.Catalog) {
-		warnings = volumes.ScaleUpWarnings(tx, tx.Service("db"), f.service(2))
+	var split []volumes.Written
+	b.read(func(tx store.ReadTx, k *volumes.Catalog) {
+		split = k.FootprintOf(tx.Service("db").Spec, "").SplitBy(f.service(2))
 	})
 	b.put(f.service(2))
 	got.scaleUp = b.placeOutcome("db", 2)
-	if len(warnings) > 0 {
-		got.scaleUp += ", with a warning"
+	if len(split) > 0 {
+		got.scaleUp += ", if that is allowed"
 	}
 
 	staging := blogService("staging", f.mount)

@@ -18,7 +18,7 @@ import (
 	"skein/manager/store"
 )
 
-// This file says which data a service has written, and whether it still finds that after a change. The gate of deploys asks.
+// This file says which data a service has written, and where. The gate of deploys asks.
 
 // area is a part of a container's file system that has storage of its own.
 type area struct {
@@ -28,6 +28,8 @@ type area struct {
 	name string
 	// location is the same for two mounts of the same files, and is "" if name is.
 	location string
+	// subpath is the folder of the volume that is mounted, "" for all of it.
+	subpath string
 	// isOfImage is set for an anonymous volume that the spec does not mount.
 	isOfImage bool
 }
@@ -40,6 +42,28 @@ type Written struct {
 	// isDatabase is set if Path is the directory of the image's database.
 	isDatabase bool
 	copies     []*Copy // none if it is on no node's own disk
+	// hasNoScratch is set where a folder named "log" is data, as it is to a database or a broker.
+	hasNoScratch bool
+	sites        []site
+}
+
+// Footprint is where a service has files before a change.
+type Footprint struct {
+	Written []Written
+
+	areas []area
+	// containers are those of its running tasks.
+	containers []site
+	// isAlwaysSingle says that it has one replica, has never had more, and is not left to CheckServers.
+	isAlwaysSingle bool
+}
+
+// NextImage is what a client has said of the image that a service is going to have.
+type NextImage struct {
+	// Volumes are the paths that it declares, and nil if they are not known.
+	Volumes []string
+	// Directory is its volume.ImageDirectory, if that is known.
+	Directory string
 }
 
 // Name is that of the volume, or the path of the node.
@@ -50,6 +74,10 @@ func (w Written) IsHostPath() bool { return w.storage.Kind == volume.StorageHost
 
 // String names the data, and the nodes that have it.
 func (w Written) String() string {
+	if w.name == "" {
+		return "its container"
+	}
+
 	var hosts []string
 	for _, cp := range w.copies {
 		hosts = append(hosts, cp.Hostname)
@@ -75,13 +103,29 @@ func (a area) describe() string {
 }
 
 // WrittenBy returns the data of a service with this spec. The service itself may have been removed.
-func (c *Catalog) WrittenBy(spec *swarm.ServiceSpec) (list []Written) {
-	areas := c.areasOf(spec)
-	_, directory := volume.DatabaseDirectory(containerOf(spec))
+func (c *Catalog) WrittenBy(spec *swarm.ServiceSpec) []Written {
+	return c.writtenIn(c.presentAreasOf(spec), spec, "")
+}
+
+// FootprintOf is WrittenBy with all that a change is judged by. imageDirectory is the volume.ImageDirectory of the spec's image, or "".
+func (c *Catalog) FootprintOf(spec *swarm.ServiceSpec, imageDirectory string) Footprint {
+	f := Footprint{areas: c.presentAreasOf(spec), containers: c.runningSites(spec), isAlwaysSingle: c.isAlwaysSingle(spec)}
+	f.Written = c.writtenIn(f.areas, spec, imageDirectory)
+
+	for i := range f.Written {
+		f.Written[i].sites = c.sitesOf(spec, f.Written[i].copies)
+	}
+	return f
+}
+
+func (c *Catalog) writtenIn(areas []area, spec *swarm.ServiceSpec, imageDirectory string) (list []Written) {
+	directory := volume.DirectoryWithImage(containerOf(spec), imageDirectory)
 	ofDatabase, _ := innermost(areas, directory)
+	_, isKnownProduct := knowndb.OfImage(containerOf(spec).Image)
 
 	for _, a := range areas {
 		w := Written{area: a, Path: a.target, isDatabase: directory != "" && a.target == ofDatabase.target}
+		w.hasNoScratch = w.isDatabase || isKnownProduct && ofDatabase.target == ""
 		if w.isDatabase {
 			w.Path = directory
 		}
@@ -131,55 +175,6 @@ func (c *Catalog) isWrittenElsewhere(spec *swarm.ServiceSpec, a area) bool {
 		return a.storage.CopyName() != "" && slices.ContainsFunc(c.tx.TasksByService(svc.Id), runs)
 	}
 	return c.hasStarted(svc)
-}
-
-// Replacement describes the other storage that a service has in the place of its data. It returns "" if the service still finds the data,
-// or only stops mounting it. imageVolumes are the paths that its image declares as volumes, and nil if they are not known.
-func (c *Catalog) Replacement(w Written, svc *store.Service, imageVolumes []string) string {
-	areas := c.areasOf(svc.Spec)
-	if imageVolumes != nil && w.isLeftByImage(containerOf(svc.Spec), areas, imageVolumes) {
-		return "another place, since the new image does not have that volume"
-	}
-	for _, target := range imageVolumes {
-		areas = append(areas, anonymousArea(svc.Spec, 1, target))
-	}
-
-	now := w.Path
-	if _, directory := volume.DatabaseDirectory(containerOf(svc.Spec)); w.isDatabase && directory != "" {
-		now = directory
-	}
-
-	next, isMounted := innermost(areas, now)
-	switch {
-	case !isMounted && w.isDatabase:
-		return "storage that starts empty"
-	case !isMounted, w.isAt(next, now), c.goesAlong(w, svc), c.isRestored(next):
-		return ""
-	case next.name == w.name:
-		return "another place in " + next.describe()
-	}
-	return next.describe()
-}
-
-// isLeftByImage reports whether a container no longer uses the data, because its image has other volumes.
-func (w Written) isLeftByImage(container *swarm.ContainerSpec, areas []area, imageVolumes []string) bool {
-	// The node keeps /data for Redis 8, which declares no volume.
-	if slices.Contains(imageVolumes, w.target) || volume.IsRedisImage(container.Image) {
-		return false
-	}
-	if w.isOfImage {
-		return !slices.ContainsFunc(container.Mounts, func(m mount.Mount) bool { return project.Within(w.Path, m.Target) })
-	}
-
-	// PostgreSQL 18 declares the folder above its former directory, and keeps its files elsewhere in that.
-	known, _ := knowndb.OfImage(container.Image)
-	namesDirectory := slices.ContainsFunc(container.Env, func(entry string) bool { return strings.HasPrefix(entry, known.DirectoryVariable+"=") })
-	usesDefaultDirectory := w.isDatabase && known.VersionedDirectory != "" && w.Path == known.Directory && !namesDirectory
-
-	isNewParent := func(target string) bool {
-		return project.Within(w.target, target) && !slices.ContainsFunc(areas, func(a area) bool { return a.target == target })
-	}
-	return usesDefaultDirectory && slices.ContainsFunc(imageVolumes, isNewParent)
 }
 
 // isAt reports whether a path in an area leads to the data.
@@ -237,15 +232,9 @@ func (c *Catalog) servesFrom(spec *swarm.ServiceSpec, w Written) bool {
 }
 
 // areasOf returns the mounts of a spec, and the anonymous volumes that its tasks have had by their image.
-func (c *Catalog) areasOf(spec *swarm.ServiceSpec) (areas []area) {
+func (c *Catalog) areasOf(spec *swarm.ServiceSpec) []area {
 	slot := c.onlySlot(spec.Name)
-	for _, m := range containerOf(spec).Mounts {
-		if isAnonymous(m) {
-			areas = append(areas, anonymousArea(spec, slot, m.Target))
-		} else {
-			areas = append(areas, mountedArea(spec, slot, m))
-		}
-	}
+	areas := c.mountedAreas(spec)
 
 	for _, cp := range c.Unnamed(spec) {
 		target := cp.target()
@@ -258,6 +247,26 @@ func (c *Catalog) areasOf(spec *swarm.ServiceSpec) (areas []area) {
 		}
 	}
 	return areas
+}
+
+func (c *Catalog) mountedAreas(spec *swarm.ServiceSpec) (areas []area) {
+	slot := c.onlySlot(spec.Name)
+	for _, m := range containerOf(spec).Mounts {
+		if isAnonymous(m) {
+			areas = append(areas, anonymousArea(spec, slot, m.Target))
+		} else {
+			areas = append(areas, mountedArea(spec, slot, m))
+		}
+	}
+	return areas
+}
+
+// presentAreasOf is areasOf without the volumes that only another revision's image has had, such as that of a deploy which was rolled back.
+func (c *Catalog) presentAreasOf(spec *swarm.ServiceSpec) []area {
+	svc := c.tx.ServiceByName(spec.Name)
+	isMounted := func(cp *Copy) bool { return svc == nil || !c.isAbandoned(svc, cp) }
+
+	return slices.DeleteFunc(c.areasOf(spec), func(a area) bool { return a.isOfImage && !slices.ContainsFunc(c.Data(a.name), isMounted) })
 }
 
 func anonymousArea(spec *swarm.ServiceSpec, slot uint64, target string) area {
@@ -297,7 +306,8 @@ func mountedArea(spec *swarm.ServiceSpec, slot uint64, m mount.Mount) area {
 	}
 
 	if m.VolumeOptions != nil {
-		a.location = path.Join(a.location, m.VolumeOptions.Subpath)
+		a.subpath = m.VolumeOptions.Subpath
+		a.location = path.Join(a.location, a.subpath)
 	}
 	return a
 }

@@ -236,6 +236,10 @@ func (t *safeTrial) gate(ctx context.Context) {
 		return
 	}
 
+	for i := range 10 * t.scale { // The gate lets an empty volume go.
+		t.skein(ctx, fmt.Sprintf("exec gated_s%d -- touch /data/row", i), "")
+	}
+
 	const refusal = "may start without its data"
 	edit("v2", "empty")
 	t.measure("gate: all refused", safeRounds, func() time.Duration { return t.skein(ctx, "deploy", refusal) })

@@ -126,11 +126,15 @@ func (s *site) awaitValue(kind dataKind, want string) {
 }
 
 func (s *site) scaleSharesData(kind dataKind) {
-	s.do(manager, "", "service", "scale", "--detach", "shop_"+kind.service+"=3")
+	name := "shop_" + kind.service
+	scale := []string{"service", "scale", "--detach", name + "=3"}
 	want := 3
 	if kind.perReplica {
+		s.fails("/data/value", scale...)
+		scale = append(scale, "--allow", name)
 		want = 1
 	}
+	s.do(manager, "", scale...)
 
 	got := 0
 	for _, r := range s.awaitReplicas(kind, 3) {

@@ -102,8 +102,9 @@ volumes: {%[2]s: {}}
 		u.write("compose.yaml", fmt.Sprintf(file, name, volume))
 	}
 	mounted := "skein service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Mounts 0).Source}}' ${NAME}_db"
+	const write = "skein exec ${NAME}_db -- touch /data/row" // The gate lets an empty volume go.
 	useVolume("one")
-	u.run("skein deploy", 0)
+	u.run("skein deploy && "+write, 0)
 
 	useVolume("two")
 	allow := " --allow " + name + "_one"
@@ -118,6 +119,7 @@ volumes: {%[2]s: {}}
 	u.run(onTerminal("y", "skein deploy"), 0, "succeeded")
 	u.run("skein deploy", 0, "No changes")
 
+	u.run(write, 0)
 	useVolume("three")
 	u.run("skein plan --allow ${NAME}_two && skein apply --allow ${NAME}_two", 0, "succeeded")
 	u.run("skein rollback $NAME", 0)

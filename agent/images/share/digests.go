@@ -38,5 +38,8 @@ func (n Named) distributionByDigest(ctx context.Context, image reference.Canonic
 		imagecheck.AnnotationPorts: strings.Join(slices.Sorted(maps.Keys(local.Config.ExposedPorts)), " "),
 		volume.AnnotationVolumes:   string(volumes),
 	}
+	if directory := volume.ImageDirectory(local.Config.Env); directory != "" {
+		found.Descriptor.Annotations[volume.AnnotationDirectory] = directory
+	}
 	return found, err
 }

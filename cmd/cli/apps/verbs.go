@@ -81,11 +81,25 @@ func copyFlags(cmd, to *cobra.Command) (err error) {
 		if to.Flags().Lookup(f.Name) == nil {
 			err = fmt.Errorf("--%s cannot be used with a service", f.Name)
 		} else if err == nil {
-			err = to.Flags().Set(f.Name, f.Value.String())
+			err = copyFlag(f, to.Flags())
 		}
 	})
 	to.SetContext(cmd.Context())
 	return err
+}
+
+func copyFlag(f *pflag.Flag, to *pflag.FlagSet) error {
+	values := []string{f.Value.String()}
+	if list, isList := f.Value.(pflag.SliceValue); isList {
+		values = list.GetSlice()
+	}
+
+	for _, value := range values {
+		if err := to.Set(f.Name, value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // orApp has a verb for containers take the names of apps, where no container has them.
@@ -155,6 +169,7 @@ func ScaleCommand(d daemon.Client, serviceScale *cobra.Command) *cobra.Command {
 			"\"skein deploy\" keeps a higher number than the Compose file has, until the file's number changes. It does not keep a lower one.",
 	}
 	cmd.Flags().BoolP("detach", "d", false, "Do not wait for the tasks")
+	deploy.AddScaleAllowFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var pairs []string
 		for _, arg := range args {

@@ -121,6 +121,7 @@ func ExtendServiceRollback(c daemon.Client, docker *command.DockerCli, cmd *cobr
 
 // ExtendServiceScale has Docker's service scale end by the managers' verdicts. One service that fails does not keep it from the others.
 func ExtendServiceScale(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) {
+	AddScaleAllowFlag(cmd)
 	scale := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r := newRun(c, cmd)
@@ -143,6 +144,11 @@ func ExtendServiceScale(c daemon.Client, docker *command.DockerCli, cmd *cobra.C
 		}
 		return errors.Join(errs...)
 	}
+}
+
+// AddScaleAllowFlag adds --allow to a command that scales.
+func AddScaleAllowFlag(cmd *cobra.Command) {
+	cmd.Flags().StringArray("allow", nil, "Scale this `SERVICE` although its replicas will not share the files of its anonymous volume")
 }
 
 // Restart replaces a service's tasks as an update does, and waits for the verdict.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"time"
@@ -18,6 +19,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/runtime/errkind"
 )
 
@@ -93,6 +95,7 @@ func (r *run) send(docker *command.DockerCli, verb dockerVerb, args []string, ki
 // Each run applies the user's change to what it has read itself.
 func editService(cmd *cobra.Command, docker *command.DockerCli, kind project.ServiceChange, edit func() error) ([]serviceWrite, error) {
 	recorder := &writeRecorder{APIClient: docker.Client(), kind: kind}
+	recorder.allowed, _ = cmd.Flags().GetStringArray("allow") // Only scale has that flag.
 
 	// Only the notes of the last run are true of what was written.
 	var notes bytes.Buffer
@@ -120,6 +123,8 @@ type writeRecorder struct {
 	kind   project.ServiceChange
 	next   serviceWrite
 	writes []serviceWrite
+	// allowed has the services that --allow names.
+	allowed []string
 
 	// The service's current and previous spec, as the first and the last inspection have found them.
 	firstSpecs, lastSpecs []byte
@@ -147,6 +152,12 @@ func (c *writeRecorder) ServiceUpdate(ctx context.Context, id string, o client.S
 		c.next.isSkipped = true
 		c.writes = append(c.writes, c.next)
 		return client.ServiceUpdateResult{Warnings: c.next.warningsOfSkip(&o.Spec)}, nil
+	}
+
+	if slices.Contains(c.allowed, o.Spec.Name) {
+		labels := map[string]string{volume.LabelAllow: o.Spec.Name}
+		maps.Copy(labels, o.Spec.Labels)
+		o.Spec.Labels = labels
 	}
 
 	result, err := c.APIClient.ServiceUpdate(ctx, id, o)

@@ -97,7 +97,7 @@ type Deployment struct {
 	unchecked []imagecheck.Unchecked
 	lookedUp  map[string]imageLookup // by image
 
-	declaredVolumes map[string][]string // by image
+	imageStorage map[string]imageStorage // by image
 
 	otherFiles  string // see OtherFiles
 	newEnvFiles project.NewEnvFiles

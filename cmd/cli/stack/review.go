@@ -142,12 +142,12 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 		}
 	}
 
-	images := map[string]string{} // by service
+	var changed []project.Service // whose data may end up elsewhere
 	logins := map[string]string{} // by image
 	for _, s := range p.Services {
 		before, after := deployed[s.Spec.Name].Spec.TaskTemplate.ContainerSpec, s.Spec.TaskTemplate.ContainerSpec
-		if before != nil && before.Image != after.Image || givesUpMount(before, after) {
-			images[s.Spec.Name] = after.Image
+		if before != nil && (before.Image != after.Image || givesUpMount(before, after) || namesOtherDirectory(before, after)) {
+			changed = append(changed, s)
 			logins[after.Image] = s.RegistryAuth
 		}
 		if before == nil && d.promotedDigest(after.Image) != "" { // DeclaredVolumes would ask for each in turn.
@@ -156,9 +156,10 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 	}
 
 	d.inspectVolumes(ctx, logins)
-	for service, image := range images {
-		review.ImageVolumes[service] = d.declaredVolumes[image]
+	for _, s := range changed {
+		review.ImageVolumes[s.Spec.Name] = d.imageStorage[s.Spec.TaskTemplate.ContainerSpec.Image].volumes
 	}
+	review.ImageDirectories = d.imageDirectories(ctx, changed)
 	return review
 }
 

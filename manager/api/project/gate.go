@@ -42,6 +42,8 @@ type Review struct {
 	// ImageVolumes has, for each service that gives up a mount or gets another image, the paths that its image declares as volumes.
 	// The list is nil if they are not known.
 	ImageVolumes map[string][]string `json:",omitempty"`
+	// ImageDirectories has the services whose database may get another directory, if their next image has a PGDATA.
+	ImageDirectories map[string]ImageDirectories `json:",omitempty"`
 	// NewEnvFiles are compared with the env files of other stacks, which only the managers may see.
 	NewEnvFiles NewEnvFiles `json:",omitzero"`
 	// CheckoutCommit is the ID of the commit that a promotion has its files from. Its Source has the commit of the images.
@@ -53,6 +55,13 @@ type Review struct {
 	PublicOnPurpose map[string]PortRanges `json:",omitempty"`
 	// Supply is nil from a client that does not say where its values come from.
 	Supply *Supply `json:",omitempty"`
+}
+
+// ImageDirectories are the PGDATA that the images of a service have in their own environment.
+type ImageDirectories struct {
+	// Deployed is empty if that image has none, or cannot be read.
+	Deployed string `json:",omitempty"`
+	Next     string
 }
 
 // Query returns the review as the query of a request.

@@ -9,6 +9,7 @@ type RiskCode string
 const (
 	RiskReplacedStorage   RiskCode = "replaced-storage"
 	RiskRemovedData       RiskCode = "removed-data"
+	RiskSplitFiles        RiskCode = "split-files"
 	RiskLostHosts         RiskCode = "lost-hosts"
 	RiskSharedVolume      RiskCode = "shared-volume"
 	RiskSharedPath        RiskCode = "shared-path"

@@ -58,6 +58,9 @@ var (
 	_ = add(placement, "volume.writers", oneOf("one", "many"), Setting{
 		Title: "writers of a volume", Default: "one", NeedsGrant: true,
 		Help: "With `many`, an old and a new task of a single replica may write to its volume side by side, so that `start-first` and canaries apply."})
+	_ = add(placement, "volume.allow", text("the name of the service"), Setting{
+		Title: "allowed scale-up",
+		Help:  "Stands for `skein scale --allow` in one `service update`. It is not stored, and has no effect in a Compose file."})
 	_ = add(placement, "rebalance", oneOf(on, "join", off), Setting{
 		Title: "rebalancing", On: Service | Cluster,
 		Help: "`off`: tasks stay when nodes are rebalanced. `on`: a single replica moves too. `join`: as `on`, and automatically when a node joins."})

@@ -23,6 +23,33 @@ func DatabaseDirectory(container *swarm.ContainerSpec) (product, directory strin
 	return known.Name, directoryOf(known, container)
 }
 
+// AnnotationDirectory is beside AnnotationVolumes if the image has an ImageDirectory.
+const AnnotationDirectory = "skein.image.directory"
+
+// ImageDirectory returns the PGDATA of an image's own environment, "" if it has none. PostgreSQL's images say by it where each version
+// keeps its files, and the images that vendors build from them inherit it.
+func ImageDirectory(imageEnv []string) string { return directoryIn(postgres().Layout, imageEnv) }
+
+// DirectoryWithImage is the directory of DatabaseDirectory for a container whose ImageDirectory may be known. An image that has one is
+// PostgreSQL, whatever its name.
+func DirectoryWithImage(container *swarm.ContainerSpec, ofImage string) string {
+	known, isKnown := knowndb.OfImage(container.Image)
+	if !isKnown {
+		known = postgres()
+	}
+	if ofImage != "" && known.DirectoryVariable == postgres().DirectoryVariable {
+		return cmp.Or(chosenDirectory(known, container), ofImage)
+	}
+
+	_, directory := DatabaseDirectory(container)
+	return directory
+}
+
+func postgres() knowndb.Image {
+	known, _ := knowndb.OfProgram("postgres")
+	return known
+}
+
 func directoryOf(known knowndb.Image, container *swarm.ContainerSpec) string {
 	return cmp.Or(chosenDirectory(known, container), defaultDirectory(known, container))
 }
@@ -67,7 +94,8 @@ func isMounted(container *swarm.ContainerSpec, directory string) bool {
 	return files.Target != ""
 }
 
-// directoryOfLayout goes by the mounts, since a tag such as "latest" does not tell the version.
+// directoryOfLayout goes by the mounts, for those who have only a spec. A server's grant is stored under the result, so it must be the same
+// before its image is pulled, and for a task that an earlier release has started.
 func directoryOfLayout(layout knowndb.Layout, container *swarm.ContainerSpec) string {
 	directory := layout.Directory
 	for _, m := range container.Mounts {

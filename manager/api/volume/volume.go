@@ -4,6 +4,10 @@ package volume
 // Path is that of the list, and begins the other routes.
 const Path = "/skein/clustervolumes"
 
+// LabelAllow in an update of a service, with that service's name, is "--allow SERVICE". Docker's API has no other place for it.
+// Managers do not store it.
+const LabelAllow = "skein.volume.allow"
+
 // LabelWriters on a service, with the value WritersMany, lets an old and a new task write to a volume side by side.
 const (
 	LabelWriters = "skein.volume.writers"

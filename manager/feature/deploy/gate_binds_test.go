@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"path"
@@ -36,6 +37,17 @@ func (s pathServer) InspectPath(ctx context.Context, q *volumepb.PathQuestion) (
 		return nil, api.ToGRPC(errkind.Unavailable("its disk fails"))
 	}
 	return &volumepb.PathAnswer{HasFiles: has != "", HasSamples: has == "same" && len(q.Samples) > 0, InCheckout: has == "checkout"}, nil
+}
+
+// FindAddedFiles takes the entry of a volume or bind, or of the container's path: "added" files, or "nothing". Any other is no answer.
+func (s pathServer) FindAddedFiles(_ context.Context, q *volumepb.AddedFilesQuestion) (*volumepb.AddedFiles, error) {
+	switch cmp.Or(s.disks[q.Volume+":"+q.Subpath], s.disks[q.Volume], s.disks[q.Path]) {
+	case "added":
+		return &volumepb.AddedFiles{Examples: []string{q.Path + "/photo.jpg"}}, nil
+	case "nothing":
+		return &volumepb.AddedFiles{}, nil
+	}
+	return nil, api.ToGRPC(errkind.NotBuilt("it is a node of 0.16.0"))
 }
 
 // refusalsWithDisks returns the refusals of a plan. The nodes answer nothing else afterwards.

@@ -148,14 +148,6 @@ func TestWhichEditsAbandonData(t *testing.T) {
 		{name: "a new image lacks the volume", before: shop(db()), after: shop(app("db", "v2", storedIn())), imageVolume: "/d", nextVolumes: []string{}, want: anonymous("/d")},
 		{name: "the file mounts that path", before: shop(db("pg:/d")), after: shop(app("db", "v2", storedIn("pg:/d"))), imageVolume: "/d", nextVolumes: []string{}},
 		{
-			name: "PostgreSQL 18 has another directory", before: shop(postgres("pg:" + pgData)), after: shop(app("db", "postgres:18", storedIn("pg:"+pgData))),
-			imageVolume: pgData, nextVolumes: []string{"/var/lib/postgresql"}, want: "pg",
-		},
-		{
-			name: "unless PGDATA names it", before: shop(postgres("pg:" + pgData)), after: shop(app("db", "postgres:18", storedIn("pg:"+pgData), env("PGDATA="+pgData))),
-			imageVolume: pgData, nextVolumes: []string{"/var/lib/postgresql"},
-		},
-		{
 			name: "PostgreSQL 18 ran with that mount before", before: shop(app("db", "postgres:18", storedIn("pg:"+pgData))),
 			after: shop(app("db", "postgres:18.1", storedIn("pg:"+pgData))), imageVolume: "/var/lib/postgresql",
 		},

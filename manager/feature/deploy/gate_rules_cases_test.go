@@ -26,6 +26,15 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 		c.claimAll()
 		return ruleCases{atStake: "shop_db", refused: onlyWeb(), passes: onlyWeb(storedIn("pg:/d"))}
 	},
+	project.RiskSplitFiles: func(c *cluster) ruleCases {
+		c.deploy(onlyWeb(storedIn(), replicas(1)).file, project.Succeeded)
+		c.claimAll("/d")
+
+		scaled := func(has string) planRequest {
+			return planRequest{file: onlyWeb(storedIn(), replicas(2)).file, disks: nodeDisks{"/d": has}}
+		}
+		return ruleCases{atStake: "shop_web", refused: scaled("added"), passes: scaled("nothing")}
+	},
 	project.RiskLostHosts: func(c *cluster) ruleCases {
 		c.deploy(onlyWeb(routedAt("app.shop.test")).file, project.Succeeded)
 		return ruleCases{atStake: "app.shop.test", refused: onlyWeb(routedAt("*.blog.test")), passes: onlyWeb(routedAt("*.shop.test"))}

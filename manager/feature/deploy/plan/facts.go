@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/feature/data/addedfiles"
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/deploy/review"
@@ -26,11 +27,14 @@ func (p *planner) noteWrittenData(context.Context) error {
 	}
 
 	p.facts.Written = map[string][]volumes.Written{}
+	p.facts.Footprints = map[string]volumes.Footprint{}
 	p.view(func(tx store.ReadTx) {
 		catalog := volumes.Open(tx, placement.Fits)
 		for name, svc := range p.former(tx).Services {
 			if svc.Spec != nil {
-				p.facts.Written[name] = slices.DeleteFunc(catalog.WrittenBy(svc.Spec), p.uploadsInPlaceOf)
+				footprint := catalog.FootprintOf(svc.Spec, p.Client.ImageDirectories[name].Deployed)
+				p.facts.Footprints[name] = footprint
+				p.facts.Written[name] = slices.DeleteFunc(footprint.Written, p.uploadsInPlaceOf)
 			}
 		}
 	})
@@ -62,6 +66,21 @@ func (p *planner) noteServing(context.Context) error {
 func (p *planner) noteFailover(context.Context) error {
 	p.view(func(tx store.ReadTx) { p.facts.CouldFailOver = review.AbleToFailOver(tx, p.before) })
 	return nil
+}
+
+// gatherAddedFiles asks the nodes about the files that the plan would leave behind, if any. It runs outside the turn of plans.
+func (m *Maker) gatherAddedFiles(ctx context.Context, p *planner) error {
+	if !p.isGated() {
+		return nil
+	}
+
+	var questions []volumes.FilesQuestion
+	if err := p.cluster.View(func(tx store.ReadTx) { questions = p.asChange(tx).FilesQuestions() }); err != nil {
+		return err
+	}
+
+	p.facts.AddedFiles = addedfiles.Ask(ctx, m.Env, questions)
+	return ctx.Err()
 }
 
 // gatherBackupFacts finds the backups that new settings would delete or never make. It asks targets, so it runs outside the turn of

@@ -52,6 +52,9 @@ func (m *Maker) noticesForAuthor(ctx context.Context, p *planner) (notices []pro
 	if err := m.gatherPathFacts(ctx, p); err != nil {
 		return nil, err
 	}
+	if err := m.gatherAddedFiles(ctx, p); err != nil {
+		return nil, err
+	}
 
 	err = p.cluster.View(func(tx store.ReadTx) {
 		change := p.asChange(tx)

@@ -157,6 +157,7 @@ func (m *Maker) planOnCopy(ctx context.Context, req *Request) (*planner, error) 
 	cfg := m.control
 	cfg.Headroom = nil // The plan has one warning for all services.
 	cfg.CallerChecksServers = true
+	cfg.AskForAddedFiles = nil
 	cfg.Store, cfg.Managers, cfg.Logger = p.writes, Alone{cfg.Managers}, slog.New(slog.DiscardHandler)
 	p.control, p.plan = control.New(cfg), project.Plan{Stack: req.Stack, Changes: []project.Change{}}
 	undecodable = store.Try(func() { err = p.run(ctx) })

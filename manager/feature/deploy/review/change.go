@@ -39,6 +39,10 @@ type Change struct {
 type Facts struct {
 	// Written has, by service, the data that it had written before this deploy.
 	Written map[string][]volumes.Written
+	// Footprints has what Written was found in: see footprintOf.
+	Footprints map[string]volumes.Footprint
+	// AddedFiles are the nodes' answers to FilesQuestions.
+	AddedFiles volumes.AddedFiles
 	// CouldFailOver has the ids of the services that could before this deploy.
 	CouldFailOver []string
 	// ServesRoutes says that a task with a route ran before this deploy.

@@ -2,30 +2,15 @@ package review
 
 import (
 	"fmt"
-	"path"
-	"slices"
 
 	"github.com/distribution/reference"
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
-	"skein/manager/store"
 	"skein/manager/volumes"
 )
-
-// replacedStorageRisks finds the data that a service would start without.
-func (c *Change) replacedStorageRisks() (risks []project.Risk) {
-	catalog := volumes.Open(c.Cluster, placement.Fits)
-	for _, st := range c.Steps {
-		if st.Action == project.Create || st.Action == project.Update {
-			risks = append(risks, c.replacementRisks(catalog, c.Cluster.ServiceByName(st.Name))...)
-		}
-	}
-	return risks
-}
 
 // removedDataRisks finds the data that a removed service would leave to nobody.
 func (c *Change) removedDataRisks() (risks []project.Risk) {
@@ -91,33 +76,4 @@ func (c *Change) removalRisks(catalog *volumes.Catalog, service string) []projec
 		Cause: fmt.Sprintf("service %s would be removed, and no other service takes its data in %s", service, shortList(left)),
 		Fix:   "Check that no Compose file or profile is missing. A renamed service must mount the same named volume at the same path",
 	}}
-}
-
-// replacementRisks takes the service as the plan leaves it. That is nil if the forecast has ended before its turn.
-func (c *Change) replacementRisks(catalog *volumes.Catalog, svc *store.Service) (risks []project.Risk) {
-	if svc == nil {
-		return nil
-	}
-
-	for _, data := range c.Written[svc.Name] {
-		other := catalog.Replacement(data, svc, c.Client.ImageVolumes[svc.Name])
-		if other == "" || data.IsHostPath() && c.bindsCheckoutAt(svc.Spec, data.Path) {
-			continue
-		}
-
-		risks = append(risks, project.Risk{
-			Name:  data.Name(),
-			Cause: fmt.Sprintf("service %s may start without its data: %s is in %s, and would be in %s", svc.Name, data.Path, data, other),
-			Fix:   "Undo that change, or first restore a backup to the new place",
-		})
-	}
-	return risks
-}
-
-// bindsCheckoutAt reports whether a service has the whole project at a path. Who deploys each release from a new folder means that one.
-func (c *Change) bindsCheckoutAt(spec *swarm.ServiceSpec, target string) bool {
-	return slices.ContainsFunc(c.Project.Binds, func(b project.Bind) bool {
-		isThere := func(m mount.Mount) bool { return ledger.SourceIs(b.Source)(m) && path.Clean(m.Target) == target }
-		return IsWholeProject(b) && slices.ContainsFunc(ledger.BindsOf(spec), isThere)
-	})
 }

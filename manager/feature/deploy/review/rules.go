@@ -11,8 +11,8 @@ var (
 var Rules = []Rule{
 	{
 		Code: project.RiskReplacedStorage, For: withFiles, Check: (*Change).replacedStorageRisks,
-		Refuses: "gives other storage to a path that holds written data, also after `stack rm`",
-		Name:    "the volume or path with the data",
+		Refuses: "would [show other files at a path with written ones](volumes.md#changes-that-leave-files-behind), also after `stack rm`",
+		Name:    "the volume or path with the data. For a first mount, `SERVICE:PATH`",
 		Unless:  "an anonymous volume [gets a name](volumes.md#naming-an-anonymous-volume), you have filled the new place, as by a restore, the bind is the whole project, or `x-skein.binds` calls it `files`",
 	},
 	{
@@ -20,6 +20,12 @@ var Rules = []Rule{
 		Refuses: "removes a service that has written data, or renames it after `stack rm`",
 		Name:    "the service",
 		Unless:  "another service mounts that data. A database's files need one that has them as its data directory",
+	},
+	{
+		Code: project.RiskSplitFiles, For: withFiles, Check: (*Change).splitFilesRisks,
+		Refuses: "first adds replicas to a service that has [written files to an anonymous volume](volumes.md#a-second-replica)",
+		Name:    "the service",
+		Unless:  "a named volume or a folder is mounted inside it",
 	},
 	{
 		Code: project.RiskLostHosts, For: withFiles, Check: (*Change).lostHostRisks,
