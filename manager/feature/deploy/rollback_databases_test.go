@@ -259,3 +259,26 @@ func TestErrorsOfTheSiteDoNotDowngradeADatabase(t *testing.T) {
 		s.wantKey("wrong")
 	})
 }
+
+// PostgreSQL 18 starts empty beside the files of 17. The old app must not be left on that.
+func TestADatabaseInAnotherDirectoryGoesBack(t *testing.T) {
+	mount := with(`"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"shop_pg","Target":"/var/lib/postgresql"}]}}`)
+	review := project.Review{Allow: []string{"shop_pg"}, ImageDirectories: map[string]project.ImageDirectories{
+		"shop_db": {Deployed: "/var/lib/postgresql/data", Next: "/var/lib/postgresql/18/docker"},
+	}}
+
+	for web, want := range map[string]project.State{"crash": project.RolledBack, "v2": project.Succeeded} {
+		t.Run(web, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(shop(app("web", "v1"), app("db", "postgres:17", mount)), project.Succeeded)
+
+				upgrade := shop(app("web", web), app("db", "postgres:18", mount))
+				c.await(ask[project.Deploy](c, post+"apply", "shop?"+review.Query(), upgrade), want)
+				if want == project.Succeeded {
+					c.rollBackShop()
+				}
+				c.runsImages("v1 postgres:17")
+			})
+		})
+	}
+}

@@ -13,6 +13,9 @@ import (
 
 // mayConvert reports whether the deploy gives a service an image from which a rollback may be unable to return.
 func (p *pass) mayConvert(name string) bool {
+	if p.Step(name).OtherDirectory {
+		return false
+	}
 	return volumes.Open(p.tx, nil).MayConvert(p.fallback().Services[name].Spec, p.target.Services[name].Spec)
 }
 

@@ -30,7 +30,8 @@ func ExplainKeptDatabase(spec *swarm.ServiceSpec) string {
 // keepDatabases gives each point the databases that must not return with it.
 func keepDatabases(tx store.ReadTx, points []ReturnPoint, current Revision) {
 	catalog := volumes.Open(tx, nil)
-	owners := map[string]Revision{} // results of ownerOfFiles
+	owners := map[string]Revision{}   // results of ownerOfFiles
+	hasLeftFiles := map[string]bool{} // the points from here on have their own
 
 	for i := range points {
 		point := &points[i]
@@ -41,8 +42,11 @@ func keepDatabases(tx store.ReadTx, points []ReturnPoint, current Revision) {
 				owners[name] = owner
 			}
 
-			if catalog.MayConvert(point.Content.Services[name].Spec, owner.Services[name].Spec) {
+			if !hasLeftFiles[name] && catalog.MayConvert(point.Content.Services[name].Spec, owner.Services[name].Spec) {
 				point.keep(name, owner)
+			}
+			if point.TookEffect() && hasOtherDirectory(point.Step(name)) {
+				hasLeftFiles[name] = true
 			}
 		}
 	}
@@ -86,7 +90,9 @@ func ownerOfFiles(tx store.ReadTx, name string, points []ReturnPoint, current Re
 func withPassedDatabases(tx store.ReadTx, fallback, current Revision, last *Record) Revision {
 	catalog := volumes.Open(tx, nil)
 	for name, running := range current.Services {
-		if catalog.MayConvert(fallback.Services[name].Spec, running.Spec) && haveTasksPassed(tx, tx.Service(running.ID), last.Step(name)) {
+		st := last.Step(name)
+		mayConvert := !hasOtherDirectory(st) && catalog.MayConvert(fallback.Services[name].Spec, running.Spec)
+		if mayConvert && haveTasksPassed(tx, tx.Service(running.ID), st) {
 			fallback = fallback.withService(name, current)
 		}
 	}
@@ -124,6 +130,8 @@ func haveTasksFailed(tx store.ReadTx, svc *store.Service, wrote *Step) bool {
 }
 
 func hasFailed(st *Step) bool { return st != nil && st.State == project.Failed }
+
+func hasOtherDirectory(st *Step) bool { return st != nil && st.OtherDirectory }
 
 // withService returns a copy of the revision that has one service of another, with the networks, secrets and configs that it needs.
 func (r Revision) withService(name string, from Revision) Revision {

@@ -95,6 +95,8 @@ type Step struct {
 	Footing *Footing `json:",omitempty"`
 	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
 	Inherited bool `json:",omitempty"`
+	// OtherDirectory says that the new image keeps its database elsewhere in the same mounts, as PostgreSQL's next major version does.
+	OtherDirectory bool `json:",omitempty"`
 	// Finishes marks a database with a new image, whose update goes on while the deploy is rolled back.
 	Finishes bool `json:",omitempty"`
 	// Placeholder says that this deploy has reserved the names of the service, if it has any.

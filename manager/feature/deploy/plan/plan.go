@@ -207,7 +207,7 @@ func (p *planner) run(ctx context.Context) error {
 
 		p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
-		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers,
+		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers, p.noteOtherDirectories,
 		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials, p.noteSharedCredentials,
 
 		// These see the target, and the services and tasks as they still are.
