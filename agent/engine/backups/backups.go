@@ -130,7 +130,9 @@ func (s *Server) SaveDump(r *backuppb.DumpRequest, to pieces) error {
 	if id == "" {
 		return api.ToGRPC(errkind.NotFound("task %.100s has no container here", r.TaskId))
 	}
-	return api.ToGRPC(backuppb.Send(to, func(w io.Writer) error { return s.exec(to.Context(), id, "dump", r.Command, w) }))
+
+	process := container.ExecCreateRequest{Cmd: r.Command, Env: r.Env}
+	return api.ToGRPC(backuppb.Send(to, func(w io.Writer) error { return s.execProcess(to.Context(), id, "dump", process, nil, w) }))
 }
 
 // exec fails unless a command exits with 0. Without out, what it prints is part of the error.
@@ -141,7 +143,17 @@ func (s *Server) exec(ctx context.Context, id, setting string, command []string,
 
 // execWithInput is exec for a command that reads in, unless that is nil.
 func (s *Server) execWithInput(ctx context.Context, id, setting string, command []string, in io.Reader, out io.Writer) error {
-	exec, err := s.Containers.ExecCreate(ctx, id, container.ExecCreateRequest{Cmd: command, AttachStdin: in != nil, AttachStdout: true, AttachStderr: true})
+	return s.execProcess(ctx, id, setting, container.ExecCreateRequest{Cmd: command}, in, out)
+}
+
+// execProcess is execWithInput for a command that may have variables of its own.
+func (s *Server) execProcess(ctx context.Context, id, setting string, process container.ExecCreateRequest, in io.Reader, out io.Writer) error {
+	command := process.Cmd
+	process.AttachStdin = in != nil
+	process.AttachStdout = true
+	process.AttachStderr = true
+
+	exec, err := s.Containers.ExecCreate(ctx, id, process)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ type envTarget struct {
 	*run
 	stack    string
 	previews bool
+	allow    []string
 }
 
 func envFlags(r *run) *envTarget {
@@ -42,6 +43,13 @@ func envFlags(r *run) *envTarget {
 	r.cmd.Flags().StringVarP(&t.stack, "stack", "s", "", "Name of the app's stack (default: that of this folder)")
 	r.cmd.Flags().BoolVar(&t.previews, "previews", false, "Use the variables for the app's previews, not production's")
 	_ = r.cmd.RegisterFlagCompletionFunc("stack", completeStacks(r.Client)) // The flag exists.
+	return t
+}
+
+// envChangeFlags is envFlags for a command that starts a deploy.
+func envChangeFlags(r *run) *envTarget {
+	t := envFlags(r.withStartFlags())
+	r.cmd.Flags().StringArrayVar(&t.allow, "allow", nil, "Go on although this database service has not accepted its new login")
 	return t
 }
 
@@ -73,8 +81,9 @@ func (t *envTarget) change(change project.VariableChange) error {
 	}
 
 	change.Previews, change.Options = t.previews, t.startOptions()
+	path := stackPath(t.stack, "variables") + project.Allowing(t.allow)
 	var outcome project.VariableOutcome
-	err := t.whenInTurn(t.stack, func() error { return t.post(stackPath(t.stack, "variables"), change, &outcome) })
+	err := t.whenInTurn(t.stack, func() error { return t.post(path, change, &outcome) })
 	if err != nil {
 		return err
 	}
@@ -132,7 +141,7 @@ func envSetCommand(c daemon.Client) *cobra.Command {
 		Long:    "Store variables in the cluster, where they override those from a local .env file or shell." + rollsOut + exitCodes,
 		Example: "  skein env set LOG_LEVEL=debug\n  skein env set --service worker QUEUE=mail\n  skein env set --stack shop --previews STRIPE_KEY=sk_test_1",
 	}
-	target := envFlags(newRun(c, cmd).withStartFlags())
+	target := envChangeFlags(newRun(c, cmd))
 	services := cmd.Flags().StringArray("service", nil, "Give the variables to this service, though its Compose file does not mention them (repeatable)")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		values := map[string]string{}
@@ -162,7 +171,7 @@ func envUnsetCommand(c daemon.Client) *cobra.Command {
 		Use: "unset [OPTIONS] NAME...", Short: "Remove variables, and roll that out", Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		Long: "Remove variables from the cluster. On a terminal, it asks first if the Compose files still use a credential among them." + rollsOut + exitCodes,
 	}
-	target := envFlags(newRun(c, cmd).withStartFlags())
+	target := envChangeFlags(newRun(c, cmd))
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return target.change(project.VariableChange{Unset: args}) }
 	return cmd
 }
@@ -173,7 +182,7 @@ func envImportCommand(c daemon.Client) *cobra.Command {
 		Long:    "Set all variables of a file in the format of .env, by default of standard input. Others stay." + rollsOut + exitCodes,
 		Example: "  skein env import .env\n  skein env import --previews < preview.env",
 	}
-	target := envFlags(newRun(c, cmd).withStartFlags())
+	target := envChangeFlags(newRun(c, cmd))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name, input := "standard input", cmd.InOrStdin()
 		if len(args) > 0 && args[0] != "-" {

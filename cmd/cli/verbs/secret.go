@@ -14,6 +14,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
+	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 )
 
@@ -54,6 +55,7 @@ func (c versionVerbs) update() *cobra.Command {
 	cmd := c.command("update [OPTIONS] NAME FILE|-", "Make the next version of a "+c.kind+" from a file or STDIN", 2)
 	cmd.Long = cmd.Short + ".\n\nServices that use it restart, unless their label skein." + c.kind + "s.on-change says signal or file."
 	detach := cmd.Flags().BoolP("detach", "d", false, "Do not wait for the services that restart")
+	allow := cmd.Flags().StringArray("allow", nil, "Go on although this database service has not accepted its new login")
 
 	// Up to 0.16.0, scripts had to ask for the wait.
 	wait := cmd.Flags().Bool("wait", true, "Wait for the services that restart")
@@ -65,7 +67,7 @@ func (c versionVerbs) update() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("read the content of %s %s: %w", c.kind, args[0], err)
 		}
-		return c.change(cmd, c.path(args[0], "update"), rotation.Update{Data: data}, *wait && !*detach)
+		return c.change(cmd, c.path(args[0], "update")+project.Allowing(*allow), rotation.Update{Data: data}, *wait && !*detach)
 	}
 	return cmd
 }

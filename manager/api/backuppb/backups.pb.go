@@ -332,6 +332,7 @@ type DumpRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Command       []string               `protobuf:"bytes,2,rep,name=command,proto3" json:"command,omitempty"`
+	Env           []string               `protobuf:"bytes,3,rep,name=env,proto3" json:"env,omitempty"` // NAME=VALUE, beside the container's own; a node of 0.16.0 ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -376,6 +377,13 @@ func (x *DumpRequest) GetTaskId() string {
 func (x *DumpRequest) GetCommand() []string {
 	if x != nil {
 		return x.Command
+	}
+	return nil
+}
+
+func (x *DumpRequest) GetEnv() []string {
+	if x != nil {
+		return x.Env
 	}
 	return nil
 }
@@ -937,10 +945,11 @@ const file_backups_proto_rawDesc = "" +
 	"\n" +
 	"identities\x18\a \x03(\tR\n" +
 	"identities\x12\x1a\n" +
-	"\brevision\x18\b \x01(\x04R\brevision\"@\n" +
+	"\brevision\x18\b \x01(\x04R\brevision\"R\n" +
 	"\vDumpRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
-	"\acommand\x18\x02 \x03(\tR\acommand\"$\n" +
+	"\acommand\x18\x02 \x03(\tR\acommand\x12\x10\n" +
+	"\x03env\x18\x03 \x03(\tR\x03env\"$\n" +
 	"\fImageRequest\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\"\xf3\x01\n" +
 	"\x0eRestoreRequest\x12:\n" +

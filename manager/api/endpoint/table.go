@@ -73,7 +73,8 @@ var (
 	GetRelease = add[None, project.Release]("GET /skein/stacks/{id}/release", Row{By: Leader, Right: MayPromote,
 		Doc: "Shows the images that a stack's last good revision has built. A project takes them with its `Promotion`."})
 	ChangeVariables = add[project.VariableChange, project.VariableOutcome]("POST /skein/stacks/{id}/variables", Row{By: Leader, Right: MayChangeVariables,
-		Doc: "Sets and removes variables, and starts the deploy that rolls them out. 409 if the stack is locked or busy."})
+		Query: "allow", Doc: "Sets and removes variables, and starts the deploy that rolls them out. " +
+			"400 if a database that `allow` does not name has not accepted its new login. 409 if the stack is locked or busy."})
 	ListDeploys = add[None, []project.Deploy]("GET /skein/deploys", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "stack variables", Doc: "Lists deploys, the newest first, without services, events and logs. " +
 			"`variables` adds the changes of variables that needed no deploy, which have no id and no revision."})
@@ -143,13 +144,13 @@ var (
 	ListSecretVersions = add[None, []rotation.Entry]("GET /skein/secrets/{id}/versions", Row{By: Leader, Right: MayReadSecret,
 		Shows: ByUsedBy, Doc: "Lists a secret's versions, without their content."})
 	UpdateSecret = add[rotation.Update, rotation.Result]("POST /skein/secrets/{id}/update", Row{By: Leader, Right: MayChangeSecret,
-		Doc: "Gives a secret new content."})
+		Query: "allow", Doc: "Gives a secret new content. 400 if a database that `allow` does not name has not accepted its new login."})
 	RollBackSecret = add[rotation.Rollback, rotation.Result]("POST /skein/secrets/{id}/rollback", Row{By: Leader, Right: MayChangeSecret,
 		OptionalBody: true, Doc: "Returns to a version, by default the previous one."})
 	ListConfigVersions = add[None, []rotation.Entry]("GET /skein/configs/{id}/versions", Row{By: Leader, Right: MayReadConfig,
 		Shows: ByUsedBy, Doc: "Lists a config's versions, without their content."})
 	UpdateConfig = add[rotation.Update, rotation.Result]("POST /skein/configs/{id}/update", Row{By: Leader, Right: MayChangeConfig,
-		Doc: "Gives a config new content."})
+		Query: "allow", Doc: "Gives a config new content. `allow` is as for a secret."})
 	RollBackConfig = add[rotation.Rollback, rotation.Result]("POST /skein/configs/{id}/rollback", Row{By: Leader, Right: MayChangeConfig,
 		OptionalBody: true, Doc: "Returns to a version, by default the previous one."})
 )

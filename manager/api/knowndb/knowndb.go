@@ -1,7 +1,7 @@
 // Package knowndb has the one table of the databases, brokers and their tools that Skein knows by name.
 //
 // It only states facts about products. What follows from them is decided by its users: package volume finds the servers of a directory,
-// package knownport keeps ports private, restores compare logins, and previews look for credentials.
+// package knownport keeps ports private, package dblogin compares logins, and previews look for credentials.
 package knowndb
 
 import (
@@ -77,7 +77,11 @@ type Layout struct {
 type Login struct {
 	User, Database         Setting
 	Password, RootPassword Setting
-	Reset                  Reset
+	// DatabaseDefaultsToUser says that the image names its database after the user, unless a variable names it.
+	DatabaseDefaultsToUser bool
+
+	Reset Reset
+	Trial Trial
 }
 
 // Setting is one name or password of a Login.

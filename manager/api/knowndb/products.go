@@ -27,6 +27,7 @@ var products = []Product{
 					Database:     Setting{Variables: []string{"POSTGRESQL_DATABASE", "POSTGRES_DB"}},
 					Password:     Setting{Variables: []string{"POSTGRESQL_PASSWORD", "POSTGRES_PASSWORD"}},
 					RootPassword: Setting{Variables: []string{"POSTGRESQL_POSTGRES_PASSWORD"}},
+					Trial:        postgresTrial,
 				},
 			},
 		},
@@ -41,6 +42,9 @@ var products = []Product{
 			Database: Setting{Variables: []string{"POSTGRES_DB"}},
 			Password: Setting{Variables: []string{"POSTGRES_PASSWORD"}},
 			Reset:    ResetByPsql,
+			Trial:    postgresTrial,
+
+			DatabaseDefaultsToUser: true,
 		},
 	},
 	{
@@ -62,6 +66,7 @@ var products = []Product{
 			Password:     Setting{Variables: []string{"MARIADB_PASSWORD", "MYSQL_PASSWORD"}},
 			RootPassword: Setting{Variables: []string{"MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD"}},
 			Reset:        ResetByMySQL,
+			Trial:        mysqlTrial,
 		},
 	},
 	{
@@ -85,6 +90,7 @@ var products = []Product{
 					User:     Setting{Variables: []string{"MONGODB_INITDB_ROOT_USERNAME", "MONGO_INITDB_ROOT_USERNAME"}},
 					Database: Setting{Variables: []string{"MONGODB_INITDB_DATABASE", "MONGO_INITDB_DATABASE"}},
 					Password: Setting{Variables: []string{"MONGODB_INITDB_ROOT_PASSWORD", "MONGO_INITDB_ROOT_PASSWORD"}},
+					Trial:    mongoTrial,
 				},
 			},
 			{Repositories: bitnami("mongodb"), Directory: "/bitnami/mongodb/data", OwnLogin: &bitnamiMongoLogin},
@@ -101,6 +107,7 @@ var products = []Product{
 			User:     Setting{Variables: []string{"MONGO_INITDB_ROOT_USERNAME"}},
 			Database: Setting{Variables: []string{"MONGO_INITDB_DATABASE"}},
 			Password: Setting{Variables: []string{"MONGO_INITDB_ROOT_PASSWORD"}},
+			Trial:    mongoTrial,
 		},
 	},
 	{
@@ -229,6 +236,7 @@ var products = []Product{
 			User:     Setting{Variables: []string{"RABBITMQ_DEFAULT_USER"}, Default: "guest"},
 			Database: Setting{Variables: []string{"RABBITMQ_DEFAULT_VHOST"}, Default: "/"},
 			Password: Setting{Variables: []string{"RABBITMQ_DEFAULT_PASS"}, Default: "guest"},
+			Trial:    rabbitTrial,
 		},
 	},
 	{

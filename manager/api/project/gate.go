@@ -25,6 +25,14 @@ func (r Risk) Refusal() PlanNotice {
 // AllowQuery is repeated for each name that a plan or a deploy allows. Unlike a new field of the body, every daemon passes a query on.
 const AllowQuery = "allow"
 
+// Allowing returns the end of a path that allows some names, for a request that has no Review.
+func Allowing(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return "?" + url.Values{AllowQuery: names}.Encode()
+}
+
 // ReviewQuery has the rest of a Review, as JSON.
 const ReviewQuery = "review"
 

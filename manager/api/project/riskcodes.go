@@ -10,6 +10,7 @@ const (
 	RiskReplacedStorage   RiskCode = "replaced-storage"
 	RiskRemovedData       RiskCode = "removed-data"
 	RiskSplitFiles        RiskCode = "split-files"
+	RiskDatabaseLogin     RiskCode = "database-login"
 	RiskLostHosts         RiskCode = "lost-hosts"
 	RiskSharedVolume      RiskCode = "shared-volume"
 	RiskSharedPath        RiskCode = "shared-path"

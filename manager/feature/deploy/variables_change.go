@@ -36,6 +36,7 @@ type variableChange struct {
 	stack     string
 	author    api.Author
 	claimedBy string
+	allowed   []string
 	stackWas  string // digest of what ran
 	version   uint64 // of the variables in force
 	warnings  []string
@@ -44,7 +45,7 @@ type variableChange struct {
 }
 
 func (s *server) changeVariables(ctx context.Context, r feature.Request, body project.VariableChange) (out project.VariableOutcome, _ error) {
-	change := &variableChange{VariableChange: body, stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r)}
+	change := &variableChange{VariableChange: body, stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r), allowed: r.Query[project.AllowQuery]}
 	if err := cmp.Or(checkOptions(r.Ref, body.Options), change.check()); err != nil {
 		return out, err
 	}

@@ -18,7 +18,7 @@ import (
 func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []variables.Effect) *plan.Request {
 	req := &plan.Request{
 		Project: project.Project{Options: c.Options}, Intent: project.IntentVariables,
-		Stack: c.stack, Author: c.author, ClaimedBy: c.claimedBy,
+		Stack: c.stack, Author: c.author, ClaimedBy: c.claimedBy, Client: project.Review{Allow: c.allowed},
 		Variables: &plan.Variables{Set: c.Set, StackWas: c.stackWas, Version: c.version, ApplyTo: c.applyTo},
 	}
 	deployed := ledger.LastDeployed(tx, c.stack)

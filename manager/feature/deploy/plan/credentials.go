@@ -79,6 +79,9 @@ func hideValues(values *redact.Values, refusal error) error {
 // hideInNotices makes no exception for a client that asks for credentials: notices are stored with the deploy, where readers see them.
 func (p *planner) hideInNotices(notices []project.PlanNotice) {
 	for i, n := range notices {
+		if n.Code == project.RiskDatabaseLogin {
+			continue // It has no value. If the former password is "postgres", to hide that word would break its command.
+		}
 		notices[i].Text = p.hidden.Message(n.Text)
 	}
 }

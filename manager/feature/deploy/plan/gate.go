@@ -12,8 +12,8 @@ import (
 	"skein/manager/store"
 )
 
-// isGated reports whether the plan deploys a stack's own files. Rollbacks, changes of variables, updates of one service and previews
-// pass the gate.
+// isGated reports whether the plan deploys a stack's own files. Rollbacks, updates of one service and previews pass the gate, and a change
+// of variables meets only the rule for logins.
 func (p *planner) isGated() bool { return p.Intent.BringsFiles() && !p.isPreview }
 
 // asChange returns the plan as far as it is made.
@@ -37,6 +37,12 @@ func (p *planner) remark(remark func(*review.Change, review.Reader)) func(contex
 // noticesForAuthor completes a plan with the gate's verdict, and with what it means for other stacks. These notices depend on who asks.
 // So they are part of the response, and never of the deploy's record, which other users and webhooks get.
 func (m *Maker) noticesForAuthor(ctx context.Context, p *planner) (notices []project.PlanNotice, _ error) {
+	if err := m.tryLogins(ctx, p); err != nil {
+		return nil, err
+	}
+	if p.Intent == project.IntentVariables {
+		return nil, p.judgeVariables()
+	}
 	if p.Intent.EditsRunningSpecs() {
 		return nil, nil
 	}

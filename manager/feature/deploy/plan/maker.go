@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/control"
+	"skein/manager/dblogin"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy/ledger"
@@ -156,6 +157,7 @@ func (r *Result) Store(tx store.WriteTx, rec *ledger.Record) error {
 	}
 
 	tx.Add(p.prepare...)
+	dblogin.Remember(tx, p.facts.Logins)
 	tx.Add(ledger.Revisions.Put(rec.ID, p.target))
 	rec.Save(tx)
 	appvars.Remember(tx, p.Stack, p.confidential(tx))

@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/dblogin"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -43,6 +44,8 @@ type Facts struct {
 	Footprints map[string]volumes.Footprint
 	// AddedFiles are the nodes' answers to FilesQuestions.
 	AddedFiles volumes.AddedFiles
+	// Logins are those that change, with the outcomes of their trials.
+	Logins []dblogin.Change
 	// CouldFailOver has the ids of the services that could before this deploy.
 	CouldFailOver []string
 	// ServesRoutes says that a task with a route ran before this deploy.

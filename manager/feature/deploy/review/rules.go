@@ -5,6 +5,8 @@ import "skein/manager/api/project"
 var (
 	withFiles  = []project.Intent{project.IntentDeploy, project.IntentStackDeploy}
 	onlyDeploy = []project.Intent{project.IntentDeploy}
+
+	withFilesOrVariables = []project.Intent{project.IntentDeploy, project.IntentStackDeploy, project.IntentVariables}
 )
 
 // Rules are all refusals of a plan that --allow can lift. The table in docs/reference/deploy.md is made from them.
@@ -26,6 +28,12 @@ var Rules = []Rule{
 		Refuses: "first adds replicas to a service that has [written files to an anonymous volume](volumes.md#a-second-replica)",
 		Name:    "the service",
 		Unless:  "a named volume or a folder is mounted inside it",
+	},
+	{
+		Code: project.RiskDatabaseLogin, For: withFilesOrVariables, Check: (*Change).databaseLoginRisks,
+		Refuses: "[changes the user, database or password](variables.md#a-databases-login) of a database that keeps its data",
+		Name:    "the service",
+		Unless:  "the running database accepts the new login",
 	},
 	{
 		Code: project.RiskLostHosts, For: withFiles, Check: (*Change).lostHostRisks,

@@ -1,10 +1,11 @@
 // This file writes the commands that give a restored database its own passwords again. They read each value inside the container.
 
-package backups
+package dblogin
 
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"skein/manager/api/backup"
@@ -14,7 +15,7 @@ import (
 
 // expansion returns what a shell in the container expands to the value of a setting, or "" if the service does not have it.
 func (s databaseService) expansion(setting knowndb.Setting) string {
-	variable, _ := s.lookUp(setting)
+	variable := s.lookUp(setting).variable
 	switch {
 	case variable == "":
 		return ""
@@ -74,7 +75,7 @@ func resetMySQL(login knowndb.Login, source, target databaseService) (backup.Ste
 	change := func(account, password string) {
 		accounts = append(accounts, fmt.Sprintf(`%s IDENTIFIED BY \"$(esc "%s")\"`, account, password))
 	}
-	if differingVariable(source, target, login.Password) != "" {
+	if differingVariable(source, target, login, passwordPart) != "" {
 		user, password := target.expansion(login.User), target.expansion(login.Password)
 		if user == "" || password == "" {
 			return backup.Step{}, false
@@ -85,7 +86,7 @@ func resetMySQL(login knowndb.Login, source, target databaseService) (backup.Ste
 	text := fmt.Sprintf("Give %s its own passwords again:", target.name)
 	passwordFlag := `-p"` + rootPassword + `"`
 	flags := ""
-	if differingVariable(source, target, login.RootPassword) != "" {
+	if differingVariable(source, target, login, rootPasswordPart) != "" {
 		change("root", rootPassword)
 		change("root@localhost", rootPassword)
 		text = fmt.Sprintf("Give %s its own passwords again. The command asks for the root password of %s:", target.name, source.name)
@@ -93,11 +94,19 @@ func resetMySQL(login knowndb.Login, source, target databaseService) (backup.Ste
 		flags = "-it "
 	}
 
-	// Newer images of MariaDB have no program mysql.
-	client := "mysql"
-	if path.Base(knowndb.Repository(target.container.Image)) == "mariadb" {
-		client = "mariadb"
-	}
-	script := fmt.Sprintf(`%s -uroot %s -e "ALTER USER IF EXISTS %s"`, client, passwordFlag, strings.Join(accounts, ", "))
+	script := fmt.Sprintf(`%s -uroot %s -e "ALTER USER IF EXISTS %s"`, target.mysqlClient(), passwordFlag, strings.Join(accounts, ", "))
 	return backup.Step{Text: text, Command: target.execCommand(flags, defineEscape+script)}, true
+}
+
+// mysqlClient returns the name of the client. Newer images of MariaDB have no program mysql.
+func (s databaseService) mysqlClient() string {
+	if name := path.Base(knowndb.Repository(s.container.Image)); name == "mariadb" || name == "mysql" {
+		return name
+	}
+
+	// An image that is built from one of the two has only its variables to tell by.
+	if slices.ContainsFunc(s.container.Env, func(entry string) bool { return strings.HasPrefix(entry, "MARIADB_") }) {
+		return "mariadb"
+	}
+	return "mysql"
 }
