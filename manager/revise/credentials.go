@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 	"skein/manager/api/variables"
+	"skein/manager/dblogin"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/versions"
@@ -38,6 +39,15 @@ func CredentialsInForce(tx store.ReadTx, stack string, specs map[string]*swarm.S
 		stored := set.Variables[name]
 		return stored.Value != nil && !stored.ByCI
 	})
+
+	// A password that its database has accepted stays in any case, so nobody must be told how to get the earlier one.
+	accepted := dblogin.AcceptedIn(tx, stack, nil)
+	for name, value := range found.Values {
+		if accepted.IsPassword(value) {
+			found.Delete(func(other string) bool { return other == name.Name })
+		}
+	}
+
 	isRotatedByCI := slices.ContainsFunc(slices.Collect(maps.Values(set.Variables)), func(v appvars.Variable) bool { return v.ByCI })
 	if len(found.Values) == 0 && !isRotatedByCI {
 		return nil

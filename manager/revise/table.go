@@ -7,6 +7,7 @@ type Value string
 const (
 	Replicas      Value = "replicas"
 	Secrets       Value = "versions of secrets"
+	Logins        Value = "logins that a database has accepted"
 	Variables     Value = "variables from `skein env`"
 	Credentials   Value = "credentials from a deploy's variables" // The row of Variables decides them.
 	Gates         Value = "passwords and allowlists"
@@ -35,6 +36,12 @@ var table = []struct {
 		ByHand:     each(keepUnnamedSecrets),
 		BackToGood: each(keepRotations),
 		Exact:      each(keepOnlyRotations),
+	}},
+	// This row comes before those that warn of earlier values. It leaves out Choosing: a deploy that has only changed a login would look
+	// like no change, and a rollback would skip it for older code.
+	{Logins, []Stage{AtOnce, Planning}, [intents]rule{
+		BackToGood: keepAcceptedLogins,
+		Exact:      keepAcceptedLogins,
 	}},
 	{Variables, []Stage{AtOnce, Choosing}, [intents]rule{
 		// The client reads a file with the variables that are set.

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"skein/manager/api"
+	"skein/manager/api/backuppb"
 	"skein/manager/api/project"
 	"skein/manager/control"
 	"skein/manager/dispatcher"
@@ -55,6 +56,8 @@ type cluster struct {
 	answers answers.Source  // for the next term
 	meter   *headroom.Meter // likewise
 
+	database fakeDatabase // answers the trials of logins
+
 	rand *rand.Rand
 	due  map[string]time.Time
 	mu   sync.Mutex
@@ -85,6 +88,7 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 		storetest.Commit(t, c.store, store.Collection[struct{}]("backup-targets").Put("t", struct{}{})) // The gate refuses one that is missing.
 		agents := grpc.NewServer()
 		api.RegisterAgentServer(agents, c)
+		backuppb.RegisterNodeBackupsServer(agents, &c.database)
 		go func() { _ = agents.Serve(c.logs) }()
 		defer agents.Stop()
 		go func() { _ = loop.Run(t.Context(), c.store, c) }()
@@ -98,15 +102,16 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 func (c *cluster) elect() {
 	cfg := control.Config{Store: c.store, Managers: plan.Alone{}, Observer: func() control.Observer { return softStates{c: c} }, Logger: slog.New(slog.DiscardHandler)}
 	cfg.CheckReturn = c.checkReturn
-	f := New(feature.Env{Store: c.store, OpenPacked: c.openPacked, LookupHost: lookUpNoHost, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
+	env := feature.Env{Store: c.store, OpenPacked: c.openPacked, LookupHost: lookUpNoHost, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.logs.DialContext(ctx) }))
-	}}, cfg, c.answers, nil)
+	}}
+	f := New(env, cfg, c.answers, nil)
 	ctx, cancel := context.WithCancel(c.Context())
 	var term sync.WaitGroup
 	term.Go(func() { _ = f.Run(ctx) })
 	judge := updates.New(c.store, c.answers)
-	maps.Copy(f.Routes, secrets.New(feature.Env{Store: c.store}, judge).Routes)
+	maps.Copy(f.Routes, secrets.New(env, judge).Routes)
 	term.Go(func() { _ = judge.Feature().Run(ctx) })
 	var gauge orchestrator.Gauge
 	if c.meter != nil {

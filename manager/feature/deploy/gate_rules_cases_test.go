@@ -35,6 +35,10 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 		}
 		return ruleCases{atStake: "shop_web", refused: scaled("added"), passes: scaled("nothing")}
 	},
+	project.RiskDatabaseLogin: func(c *cluster) ruleCases {
+		c.openShop(inVariable)
+		return ruleCases{atStake: "shop_db", refused: planRequest{file: c.loginShop(inVariable, "a", "two")}, passes: planRequest{file: c.loginShop(inVariable, "b", "one")}}
+	},
 	project.RiskLostHosts: func(c *cluster) ruleCases {
 		c.deploy(onlyWeb(routedAt("app.shop.test")).file, project.Succeeded)
 		return ruleCases{atStake: "app.shop.test", refused: onlyWeb(routedAt("*.blog.test")), passes: onlyWeb(routedAt("*.shop.test"))}

@@ -95,6 +95,7 @@ func (p *pass) stopHook(st *ledger.Step) bool {
 
 // returnData takes back the versions of secrets and configs that the deploy made current.
 func (p *pass) returnData(fallback ledger.Revision) error {
+	accepted := ledger.AcceptedLogins(p.tx, p.Stack)
 	for _, id := range ledger.SortedKeys(fallback.Data) {
 		before := fallback.Data[id].Version
 		deployed := p.target.Data[id].Version
@@ -103,7 +104,7 @@ func (p *pass) returnData(fallback ledger.Revision) error {
 		}
 		// If somebody has rotated a secret during the deploy, its earlier content may have leaked and must not come back.
 		untouchedSince := p.tx.Dependency(id) != nil && versions.Current(p.tx, id) == deployed
-		if !untouchedSince {
+		if !untouchedSince || accepted.KeepsVersion(id, before) {
 			continue
 		}
 		if err := versions.Return(p.tx, id, before); err != nil {
@@ -381,14 +382,20 @@ func lastBaseline(tx store.ReadTx, stack string) uint64 {
 }
 
 // returnVariables takes back the change that a failed deploy was to roll out. Otherwise each later deploy would fail of it too.
+// A login that its database has accepted goes the other way: it stays, and reaches the services that the deploy has not.
 func (p *pass) returnVariables() {
+	accepted := ledger.AcceptedLogins(p.tx, p.Stack)
+	p.spreadLogins(accepted)
+
 	doc := appvars.Stacks.Get(p.tx, p.Stack)
 	stored := doc.Value
 	if stored.UndoOf != p.ID {
 		return
 	}
-	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: stored.Undo.Variables, Scopes: stored.Undo.Scopes}
+	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: p.undoneVariables(stored, accepted), Scopes: stored.Undo.Scopes}
 	stored.Undo, stored.UndoOf = appvars.Set{}, ""
 	p.tx.Add(appvars.Stacks.Expect(p.Stack, doc.Version), appvars.Stacks.Put(p.Stack, stored))
-	p.Log("Returning the variables to their earlier values")
+	if !maps.Equal(stored.Own.Values(), doc.Value.Own.Values()) {
+		p.Log("Returning the variables to their earlier values")
+	}
 }

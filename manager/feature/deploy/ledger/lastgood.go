@@ -21,7 +21,7 @@ type ReturnPoint struct {
 	Entry
 	// Stored is the content as it was written, with the variables of its time.
 	Stored Revision
-	// outcome is the content with the passwords and allowlists that a rollback would keep.
+	// outcome is the content with the passwords, allowlists and logins that a rollback would keep.
 	outcome Revision
 	// It is one of these two, which have the revision's own credentials and those in force.
 	ownOutcome, keptOutcome Revision
@@ -57,6 +57,7 @@ func ReturnPoints(tx store.ReadTx, name string) (points []ReturnPoint) {
 	for _, aside := range versions.AllAside(tx, name) {
 		settings.Data[aside.ID] = versions.Current(tx, aside.ID)
 	}
+	accepted := AcceptedLogins(tx, name)
 	variablesVersion := appvars.InForce(tx, name).Version
 	scaledByHand := map[string]bool{}    // An older deploy that has written the same number does not own it.
 	keptFromDeploys := map[string]bool{} // by the id of the secret
@@ -79,7 +80,7 @@ func ReturnPoints(tx store.ReadTx, name string) (points []ReturnPoint) {
 			own = settings.Undo(after, before) // Whoever asks for it by number wants its changes made again.
 		}
 		content, result := e.asItWouldReturn(tx, own, nil)
-		outcome := content.withGatesOf(current)
+		outcome := content.withGatesOf(current).withLogins(tx, accepted)
 		keptSecrets := e.explainKeptSecrets(own, keptFromDeploys)
 		points = append(points, ReturnPoint{
 			Entry: Entry{e.Record, content}, Stored: e.Content, outcome: outcome, ownOutcome: outcome, keptOutcome: outcome,
@@ -110,7 +111,7 @@ func ReturnPoints(tx store.ReadTx, name string) (points []ReturnPoint) {
 		}
 	}
 
-	keepCredentials(tx, points, current)
+	keepCredentials(tx, points, current, accepted)
 	keepDatabases(tx, points, current)
 	return points
 }

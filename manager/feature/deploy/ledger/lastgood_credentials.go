@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/dblogin"
 	"skein/manager/revise"
 	"skein/manager/store"
 )
@@ -17,7 +18,7 @@ import (
 //	code 1, A   code 1, B   code 1, A: whoever has deployed a bad key wants the old one, and not older code
 
 // keepCredentials completes points that have their own credentials so far.
-func keepCredentials(tx store.ReadTx, points []ReturnPoint, current Revision) {
+func keepCredentials(tx store.ReadTx, points []ReturnPoint, current Revision, accepted dblogin.Logins) {
 	newest := slices.IndexFunc(points, ReturnPoint.TookEffect)
 	if newest < 0 {
 		return
@@ -36,7 +37,7 @@ func keepCredentials(tx store.ReadTx, points []ReturnPoint, current Revision) {
 		content, result := Entry{point.Record, point.Stored}.asItWouldReturn(tx, point.Settings, credentials)
 		settings := point.Settings.withContents(result.Kept.Contents)
 		content = content.With(settings)
-		point.keptOutcome = content.withGatesOf(current)
+		point.keptOutcome = content.withGatesOf(current).withLogins(tx, accepted)
 
 		switch {
 		case alike(point.ownOutcome.withoutJobs(), inForce):

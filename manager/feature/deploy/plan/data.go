@@ -167,9 +167,10 @@ func (p *planner) planVersions(ctx context.Context) error {
 	}
 	maps.Copy(inForce, p.before.Data)
 
+	withLogin := p.read(p.dataWithAcceptedLogins)
 	for _, id := range ledger.SortedKeys(p.Earlier.Data) {
 		switch want, have := p.Earlier.Data[id], inForce[id]; {
-		case have == want:
+		case have == want, withLogin[id]:
 		case have.Name != "":
 			if err := p.setContent(ctx, id, func(tx store.WriteTx) error { return versions.Return(tx, id, want.Version) }); err != nil {
 				return about(want.Kind, want.Name, err)

@@ -55,6 +55,17 @@ func (p *planner) judgeVariables() error {
 	return dblogin.Refuse(p.risks, p.Client.Allow, "skein env")
 }
 
+// dataWithAcceptedLogins returns the ids of the secrets and configs that a rollback leaves at their current version for a login's sake.
+func (p *planner) dataWithAcceptedLogins(tx store.ReadTx) map[string]bool {
+	accepted := ledger.AcceptedLogins(tx, p.Stack)
+
+	kept := map[string]bool{}
+	for id, earlier := range p.Earlier.Data {
+		kept[id] = accepted.KeepsVersion(id, earlier.Version)
+	}
+	return kept
+}
+
 // keepLoginValues gives the source of a rollback the logins that it keeps, as keepValues does for other credentials.
 func keepLoginValues(accepted dblogin.Logins, source *project.Source, inForce project.Source) {
 	for name, earlier := range source.Values {

@@ -87,7 +87,7 @@ func (p *planner) tell(warnings []revise.Warning) {
 	for _, w := range warnings {
 		// A service that was scaled or put into maintenance by hand does not run as its file says, which each deploy must tell.
 		isSetByHand := w.About == revise.Replicas || w.About == revise.Maintenance
-		if isSetByHand || w.About == revise.Credentials {
+		if isSetByHand || w.About == revise.Credentials || w.About == revise.Logins {
 			p.Event(w.Severity, "%s", w.Text)
 		} else {
 			p.Notice(w.Severity, "%s", w.Text)

@@ -46,6 +46,7 @@ func (p *planner) storeSource(tx store.WriteTx, rec *ledger.Record) error {
 			inForce := appvars.SourceAt(tx, p.Stack, appvars.AfterAllRevisions)
 			source.Memory = inForce.Memory
 			keepValues(&source, inForce, p.ReturnsTo.KeptValues)
+			keepLoginValues(ledger.AcceptedLogins(tx, p.Stack), &source, inForce)
 
 			// A revision of an older client does not say which files were named, so the stack keeps those that it remembers.
 			if source.Inputs.Project == "" {
@@ -113,6 +114,7 @@ func (p *planner) undoRotationsByCI(tx store.WriteTx, stored appvars.Stack, sour
 		}
 	}
 
+	accepted := ledger.AcceptedLogins(tx, p.Stack)
 	returned := map[string]appvars.Variable{}
 	for name, v := range stored.Own.Variables {
 		if !v.ByCI || v.Revision <= p.ReturnsTo.Revision {
@@ -125,6 +127,7 @@ func (p *planner) undoRotationsByCI(tx store.WriteTx, stored appvars.Stack, sour
 			value, isKnown = *before.Value, true
 			v.ByCI = before.ByCI
 		}
+		value = accepted.Carry(value, *v.Value)
 		if !isKnown || value == *v.Value {
 			continue
 		}
