@@ -7782,12 +7782,16 @@ paths:
       x-right: deploy, also for all services with the config
   /skein/configs/{id}/update:
     post:
-      description: Gives a config new content.
+      description: Gives a config new content. `allow` is as for a secret.
       operationId: UpdateConfig
       parameters:
         - in: path
           name: id
           required: true
+          schema:
+            type: string
+        - in: query
+          name: allow
           schema:
             type: string
       requestBody:
@@ -9450,12 +9454,16 @@ paths:
       x-right: deploy, also for all services with the secret
   /skein/secrets/{id}/update:
     post:
-      description: Gives a secret new content.
+      description: Gives a secret new content. 400 if a database that `allow` does not name has not accepted its new login.
       operationId: UpdateSecret
       parameters:
         - in: path
           name: id
           required: true
+          schema:
+            type: string
+        - in: query
+          name: allow
           schema:
             type: string
       requestBody:
@@ -10339,12 +10347,16 @@ paths:
       x-right: deploy
   /skein/stacks/{id}/variables:
     post:
-      description: Sets and removes variables, and starts the deploy that rolls them out. 409 if the stack is locked or busy.
+      description: Sets and removes variables, and starts the deploy that rolls them out. 400 if a database that `allow` does not name has not accepted its new login. 409 if the stack is locked or busy.
       operationId: ChangeVariables
       parameters:
         - in: path
           name: id
           required: true
+          schema:
+            type: string
+        - in: query
+          name: allow
           schema:
             type: string
       requestBody:
