@@ -10,6 +10,7 @@ import (
 // Each of these environment variables names a tree that test/unpack has filled.
 const (
 	PostgreSQL = "SKEIN_POSTGRESQL" // the server and its clients
+	MariaDB    = "SKEIN_MARIADB"
 	Postfix    = "SKEIN_POSTFIX"
 	Redis      = "SKEIN_REDIS"
 	Registry   = "SKEIN_DOCKER_REGISTRY"
