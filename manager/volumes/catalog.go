@@ -92,6 +92,8 @@ type Copy struct {
 	Restore RestoreState `json:",omitempty"`
 	// Unstarted is set from when a person puts this data in the place of other data until a task starts on it.
 	Unstarted bool `json:",omitempty"`
+	// Init follows the first start of a database on it, and stays as a mark if that has failed.
+	Init Init `json:",omitzero"`
 	// Standby is the node that has a standby copy, and so may have taken the volume over since the backup that a state is from.
 	Standby string `json:",omitempty"`
 	// Leaving is the host name of the node to which it is being moved. No task starts on it.

@@ -69,6 +69,7 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 		c.recordStart(cp, f, svc, t)
 		answer.Stamps = appendStamp(answer.Stamps, cp, f)
 	}
+	c.followInit(svc, t, r.Found)
 	return answer
 }
 

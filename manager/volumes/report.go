@@ -337,6 +337,9 @@ func (c *Catalog) succeed(next, old *Copy) {
 	next.noteUse(c.lastUse(old))
 	next.HeldSingle = next.HeldSingle || old.HeldSingle
 	next.Target = cmp.Or(next.Target, old.Target)
+	if !next.Continues(next.Init.Stamp) {
+		next.Init = old.Init // It is void unless the successor turns out to continue that data, as after a move.
+	}
 	// The data keeps its identity. A reset that came after the successor's generation did not empty that one.
 	if next.Stamp.ID == old.Stamp.ID && old.Origin <= next.Stamp.Generation {
 		next.Origin = max(next.Origin, old.Origin)

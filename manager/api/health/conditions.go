@@ -50,6 +50,7 @@ const (
 	Volume       Code = "volume"
 	VolumeSplit  Code = "volume-split"
 	TwoServers   Code = "two-servers" // of a database run on the same files
+	FailedInit   Code = "failed-init" // a database has what a crash in its first start has left
 	Backup       Code = "backup"
 	Standby      Code = "standby"
 	Failover     Code = "failover"
@@ -97,6 +98,7 @@ var alertKinds = map[Code]string{
 	Volume:       alert.Volume,
 	VolumeSplit:  alert.VolumeSplit,
 	TwoServers:   alert.Volume,
+	FailedInit:   alert.Volume,
 	Backup:       alert.Backup,
 	Standby:      alert.Standby,
 	Failover:     alert.Failover,

@@ -36,6 +36,8 @@ type Product struct {
 	Programs, Clients []string
 	// DirectoryOptions are those of its server that name the data directory. An earlier one overrides a later one.
 	DirectoryOptions []string
+	// RunsInitScripts says that its images run the user's scripts on an empty data directory, and never again.
+	RunsInitScripts bool
 
 	// PrivatePorts are the TCP ports that files for a laptop publish, and that are seldom meant for the internet.
 	PrivatePorts []uint32

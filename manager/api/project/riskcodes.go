@@ -11,6 +11,7 @@ const (
 	RiskRemovedData       RiskCode = "removed-data"
 	RiskSplitFiles        RiskCode = "split-files"
 	RiskDatabaseLogin     RiskCode = "database-login"
+	RiskFailedInit        RiskCode = "failed-init"
 	RiskLostHosts         RiskCode = "lost-hosts"
 	RiskSharedVolume      RiskCode = "shared-volume"
 	RiskSharedPath        RiskCode = "shared-path"

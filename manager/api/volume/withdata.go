@@ -36,6 +36,16 @@ func IsDatabaseWithData(container *swarm.ContainerSpec) bool {
 	return keepsWrites(files)
 }
 
+// InitDirectory returns the data directory of a server whose image runs init scripts while that is empty. It is "" for other containers,
+// and for a service's own script, which may exit for reasons of its own. seen is as for ServerOf.
+func InitDirectory(container *swarm.ContainerSpec, seen Program) string {
+	known, directory := locateDatabase(container, seen)
+	if !known.RunsInitScripts || roleOf(slices.Concat(container.Command, container.Args)) != RoleServer {
+		return ""
+	}
+	return directory
+}
+
 func keepsWrites(m mount.Mount) bool {
 	return !m.ReadOnly && (m.Type == mount.TypeVolume || m.Type == mount.TypeBind || m.Type == mount.TypeCluster)
 }

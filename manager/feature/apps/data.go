@@ -23,6 +23,7 @@ func (f *findings) data(tx store.ReadTx) {
 	f.try(func() { f.waitingVolumes(tx) }, health.Volume)
 	f.try(func() { users = f.copies(tx) }, health.VolumeSplit)
 	f.try(func() { f.sharedDatabases(tx) }, health.TwoServers)
+	f.try(func() { f.failedInits(tx) }, health.FailedInit)
 	f.try(func() { f.standbys(standbys.Statuses(tx, f.now), users) }, health.Standby, health.Failover)
 	f.try(func() { f.newerSpares(standbys.NewerSpares(tx), users) }, health.Standby)
 	f.try(func() { f.backups(backups.Statuses(tx, f.now)) }, health.Backup)
@@ -79,6 +80,19 @@ func (f *findings) sharedDatabases(tx store.ReadTx) {
 		c := condition(health.TwoServers, "volume", id, db.Directory, db.Stack)
 		c = f.raise(c, "%s each run %s on %s, and two servers on the same files lose data. %s", servers, db.Product, db.Files, fix)
 		f.affect(db.Services, health.Volume, c)
+	}
+}
+
+// failedInits finds the databases that may lack what their init scripts were to create. They run, and pass their health checks.
+func (f *findings) failedInits(tx store.ReadTx) {
+	catalog := volumes.Open(tx, nil)
+	for _, svc := range tx.Services() {
+		for _, failed := range catalog.FailedInits(svc.Spec) {
+			id := api.TaskID(failed.Volume, 0, failed.CrashedTask, 0)
+			c := condition(health.FailedInit, "volume", id, failed.Volume, svc.Spec.Labels[api.StackLabel])
+			c = f.raise(c, "%s. %s", failed.Cause(svc.Name), catalog.WaysOutOf(failed, svc.Spec))
+			f.affect([]string{svc.Name}, health.Volume, c)
+		}
 	}
 }
 

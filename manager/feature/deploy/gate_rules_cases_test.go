@@ -39,6 +39,15 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 		c.openShop(inVariable)
 		return ruleCases{atStake: "shop_db", refused: planRequest{file: c.loginShop(inVariable, "a", "two")}, passes: planRequest{file: c.loginShop(inVariable, "b", "one")}}
 	},
+	project.RiskFailedInit: func(c *cluster) ruleCases {
+		c.playEntrypoints()
+		c.deploy(shop(initialized("pg", "broken")), project.Failed)
+		return ruleCases{
+			atStake: "pg",
+			refused: planRequest{file: shop(initialized("pg", "ok"))},
+			passes:  planRequest{file: shop(initialized("pg", "ok", replicas(0)))},
+		}
+	},
 	project.RiskLostHosts: func(c *cluster) ruleCases {
 		c.deploy(onlyWeb(routedAt("app.shop.test")).file, project.Succeeded)
 		return ruleCases{atStake: "app.shop.test", refused: onlyWeb(routedAt("*.blog.test")), passes: onlyWeb(routedAt("*.shop.test"))}

@@ -2,7 +2,9 @@ package appvars
 
 import (
 	"iter"
+	"math"
 	"slices"
+	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -14,6 +16,16 @@ import (
 
 // DeployRecords names the collection that package deploy writes. Each of its documents begins with a project.Deploy.
 const DeployRecords = "deploys"
+
+// LastDeployBefore returns the newest deploy of a stack that had begun by some time.
+func LastDeployBefore(tx store.ReadTx, stack string, at time.Time) (_ project.Deploy, found bool) {
+	for deploy := range deploysOf(tx, stack, math.MaxUint64) {
+		if !deploy.Started.After(at) {
+			return deploy, true
+		}
+	}
+	return project.Deploy{}, false
+}
 
 // deploysOf yields the deploys of a stack up to a revision, the newest first.
 func deploysOf(tx store.ReadTx, stack string, upTo uint64) iter.Seq[project.Deploy] {

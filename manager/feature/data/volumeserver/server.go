@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"skein/manager/api/endpoint"
@@ -51,7 +52,7 @@ func New(env feature.Env) *Server {
 func (s *Server) Feature() feature.Feature {
 	return feature.Feature{
 		Name:     "volumes",
-		Lead:     s.recordBoundFolders,
+		Lead:     s.lead,
 		Services: map[*grpc.ServiceDesc]any{&volumepb.Volumes_ServiceDesc: s},
 		Routes: feature.Routes(
 			endpoint.Bind(endpoint.ListVolumes, s.list),
@@ -61,6 +62,14 @@ func (s *Server) Feature() feature.Feature {
 			endpoint.BindBody(endpoint.RemoveVolume, s.handle(s.Remove)),
 		),
 	}
+}
+
+// lead records what no claim and no report tells, until ctx ends.
+func (s *Server) lead(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return s.recordBoundFolders(ctx) })
+	group.Go(func() error { return s.settleInits(ctx) })
+	return group.Wait()
 }
 
 // decide commits what f changes.

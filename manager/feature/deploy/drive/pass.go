@@ -227,9 +227,14 @@ func (p *pass) judgeStep(st *ledger.Step) *failure {
 
 	needsProof := judgeFacts(facts).needsProof && !p.givesUpOn(svc)
 	facts.status = p.observe(st, svc, since, needsProof)
+	failedInit := p.judgeInit(svc, &facts.status)
+	p.status[st.Name] = facts.status
 	facts.fate = FateOf(p.tx, st, svc, want, facts.status)
 
 	verdict := judgeFacts(facts)
+	if failedInit != nil && verdict.failure.cause == facts.status.Failure {
+		p.explainFailedInit(verdict.failure, *failedInit, svc)
+	}
 	st.State = verdict.state
 	return verdict.failure
 }

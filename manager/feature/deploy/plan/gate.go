@@ -10,6 +10,7 @@ import (
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/feature/deploy/review"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // isGated reports whether the plan deploys a stack's own files. Rollbacks, updates of one service and previews pass the gate, and a change
@@ -94,6 +95,17 @@ func (p *planner) namesAtStake() (names []string) {
 		names = ledger.WithName(names, risk.Name)
 	}
 	return names
+}
+
+// acceptFailedInits takes the mark off the volumes that the gate has let pass, so that they need --allow only once.
+func (p *planner) acceptFailedInits(tx store.WriteTx) {
+	catalog := volumes.Open(tx, nil)
+	for _, risk := range p.risks {
+		if risk.Code == project.RiskFailedInit {
+			catalog.AcceptInit(risk.Name)
+		}
+	}
+	tx.Add(catalog.Changes()...)
 }
 
 // former returns the stack that a deploy follows. The data of a removed stack is still there, so its last revision counts.

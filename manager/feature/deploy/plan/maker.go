@@ -150,6 +150,7 @@ func (r *Result) Store(tx store.WriteTx, rec *ledger.Record) error {
 		}
 	}
 
+	p.acceptFailedInits(tx)
 	p.dropUnwantedPlaceholders(tx)
 	p.storeDependsOn(tx, rec)
 	if err := p.namePromotedImages(tx); err != nil {

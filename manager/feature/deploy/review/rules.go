@@ -36,6 +36,12 @@ var Rules = []Rule{
 		Unless:  "the running database accepts the new login",
 	},
 	{
+		Code: project.RiskFailedInit, For: withFiles, Check: (*Change).failedInitRisks,
+		Refuses: "runs a database on what its [failed first start](volumes.md#a-failed-init-script) has left",
+		Name:    "the volume or path",
+		Unless:  "you have reset or restored it, or allowed it before",
+	},
+	{
 		Code: project.RiskLostHosts, For: withFiles, Check: (*Change).lostHostRisks,
 		Refuses: "takes all hosts from a stack",
 		Name:    "the first of these hosts",
