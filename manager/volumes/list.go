@@ -30,7 +30,7 @@ func (c *Catalog) List() []volume.Volume {
 		v.Kind, v.Stack = cp.Kind, cmp.Or(v.Stack, c.StackOf(cp))
 		v.Copies = append(v.Copies, volume.Copy{Node: cp.Hostname, NodeID: cp.Node, ID: cp.Stamp.ID, Generation: cp.Stamp.Generation, State: c.State(cp),
 			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp)), Unwritten: c.IsUnwritten(cp), WrittenLate: cp.WrittenLate,
-			Bound: c.IsBound(cp)})
+			Bound: c.IsBound(cp), MovesAlong: c.movesAlong(cp)})
 		if newer := c.newerCopy(cp); newer != nil && newer.State == volume.Ready {
 			v.NewerCopy = &volume.NewerCopy{Name: newer.Name, NodeID: newer.Node}
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/manager/api/knowndb"
+	"skein/manager/api/memberset"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -51,6 +53,24 @@ func (c *Catalog) AnonymousLeftBehind(m *api.VolumeMove) (names []string) {
 	})
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// movesAlong reports whether a copy has the files of a lone Redis that does not wait for them. Its keys may be a queue, so a person who
+// asks for a node's data to move means them too. An unwritten copy counts, because Redis saves when it stops.
+func (c *Catalog) movesAlong(cp *Copy) bool {
+	if cp.Kind != volume.Unnamed || cp.State != volume.Ready || cp.target() != volume.CacheDirectory || c.IsBound(cp) {
+		return false
+	}
+
+	for _, svc := range c.Users(cp) {
+		server, saves := volume.ServerOf(containerOf(svc.Spec), volume.Program{})
+		// A member gets its keys from the others, and a move would stop it out of its turn.
+		isLone := isSingle(svc.Spec) && c.isAlone(svc, cp.SlotOf(svc)) && svc.Spec.Labels[memberset.Label] == ""
+		if saves && server.Product == knowndb.Redis && isLone && !roams(svc) && !c.isAbandoned(svc, cp) {
+			return true
+		}
+	}
+	return false
 }
 
 // eachReplicaMoved calls f for each replica that a move sends to another node, also if its service was removed and may be deployed again.

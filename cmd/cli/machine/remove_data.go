@@ -130,7 +130,10 @@ func (r *removal) moveBeforeDrain(ctx context.Context) error {
 	}
 
 	// An election may interrupt it. Moving takes as long as it takes, so the attempts have no deadline.
-	err = await(ctx, electionLimit, func(context.Context) error { return r.cluster().evacuate(ctx, r.leaving.ID, r.force, r.destinationOf) })
+	warn := func(text string) { r.warn("%s", text) }
+	err = await(ctx, electionLimit, func(context.Context) error {
+		return r.cluster().evacuate(ctx, r.leaving.ID, r.force, r.destinationOf, warn)
+	})
 	if err != nil {
 		return err
 	}

@@ -348,7 +348,7 @@ func (d simDaemon) moveObstacle(ctx context.Context, name, _ string) (string, er
 }
 
 // evacuate moves no volume, because no task uses one.
-func (simDaemon) evacuate(context.Context, string, bool, func(volume.Volume) string) error {
+func (simDaemon) evacuate(context.Context, string, bool, func(volume.Volume) string, func(string)) error {
 	return nil
 }
 

@@ -141,7 +141,7 @@ type daemonAPI interface {
 	// moveObstacle returns why a volume cannot move off a node, "" if the managers know no reason.
 	moveObstacle(ctx context.Context, name, nodeID string) (string, error)
 	// evacuate moves the data that holds tasks off a node, and the tasks with it. See volumes.Evacuation.
-	evacuate(ctx context.Context, nodeID string, force bool, destination func(volume.Volume) string) error
+	evacuate(ctx context.Context, nodeID string, force bool, destination func(volume.Volume) string, warn func(text string)) error
 	drain(ctx context.Context, nodeID string) error
 	moveVolume(ctx context.Context, name, fromNodeID, toNodeID string) error
 }

@@ -218,8 +218,8 @@ func (d httpDaemon) moveObstacle(ctx context.Context, name, nodeID string) (stri
 	return plan.Refusal, err
 }
 
-func (d httpDaemon) evacuate(ctx context.Context, nodeID string, force bool, destination func(volume.Volume) string) error {
-	return volumes.Evacuation{Ask: d.ask, Node: nodeID, Force: force, Destination: destination, Out: io.Discard, Err: io.Discard}.Run(ctx)
+func (d httpDaemon) evacuate(ctx context.Context, nodeID string, force bool, destination func(volume.Volume) string, warn func(text string)) error {
+	return volumes.Evacuation{Ask: d.ask, Node: nodeID, Force: force, Destination: destination, Warn: warn, Out: io.Discard, Err: io.Discard}.Run(ctx)
 }
 
 func (d httpDaemon) drain(ctx context.Context, nodeID string) error {

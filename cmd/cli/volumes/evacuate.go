@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"skein/manager/api/endpoint"
 	"skein/manager/api/memberset"
@@ -15,8 +16,8 @@ import (
 	"skein/manager/api/volume"
 )
 
-// Evacuation moves all data that holds a task off a node, so that a drain leaves no task waiting. It serves "node update --move-volumes"
-// and "machine rm".
+// Evacuation moves all data that holds a task off a node, so that a drain leaves no task waiting, and then the files of each lone Redis.
+// It serves "node update --move-volumes" and "machine rm".
 type Evacuation struct {
 	// Ask sends a request to a manager.
 	Ask  func(ctx context.Context, method, path string, body, into any) error
@@ -27,7 +28,9 @@ type Evacuation struct {
 	IgnoreMembers bool
 	// Destination, if set, returns the node that a volume must move to, or "" for any that fits.
 	Destination func(volume.Volume) string
-	Out, Err    io.Writer
+	// Warn, if set, is told of a cache that stays behind, in the place of Err.
+	Warn     func(text string)
+	Out, Err io.Writer
 }
 
 // HoldsTask reports whether a task would wait for a volume from the list of one node.
@@ -48,44 +51,83 @@ func (e Evacuation) Run(ctx context.Context) error {
 	if err := e.Ask(ctx, http.MethodGet, volume.Path+"?node="+url.QueryEscape(e.Node), nil, &all); err != nil {
 		return err
 	}
-	toMove := slices.DeleteFunc(all, func(v volume.Volume) bool { return !HoldsTask(v) || IsOutsideProject(v) })
-	if len(toMove) == 0 {
-		return nil
-	}
 
-	if err := e.checkMembers(ctx, toMove[0].Copies[0].NodeID); err != nil {
-		return err
-	}
-	plans, err := e.planAll(ctx, toMove)
+	needed := slices.DeleteFunc(slices.Clone(all), func(v volume.Volume) bool { return !HoldsTask(v) || IsOutsideProject(v) })
+	moved, err := e.moveNeeded(ctx, needed)
 	if err != nil {
 		return err
 	}
 
-	var moved []string
-	for _, v := range toMove {
+	for _, v := range all {
+		if v.Copies[0].MovesAlong && !slices.Contains(moved, v.Name) {
+			moved = append(moved, e.moveCache(ctx, v)...)
+		}
+	}
+	return ctx.Err()
+}
+
+// moveNeeded returns the volumes that have moved, with those that they have taken along.
+func (e Evacuation) moveNeeded(ctx context.Context, needed []volume.Volume) (moved []string, _ error) {
+	if len(needed) == 0 {
+		return nil, nil
+	}
+
+	if err := e.checkMembers(ctx, needed[0].Copies[0].NodeID); err != nil {
+		return nil, err
+	}
+	plans, err := e.planAll(ctx, needed)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, v := range needed {
 		if slices.Contains(moved, v.Name) {
 			continue // Another volume of its tasks has taken it along.
 		}
 		printPlan(e.Err, plans[v.Name])
 
-		request := volume.Request{Name: v.Name}
-		if e.Destination != nil {
-			request.Node = e.Destination(v)
-		}
-
-		var handover volume.Handover
-		err := e.Ask(ctx, http.MethodPost, endpoint.MoveRunningVolume.Path, request, &handover)
+		names, err := e.move(ctx, v)
 		switch {
 		case err == nil:
-			moved = append(moved, handover.Volumes...)
-			printHandover(e.Out, handover)
+			moved = append(moved, names...)
 		case e.mayStay(v):
 			fmt.Fprintln(e.Err, "WARNING:", printable.Line(err.Error()))
 		default:
-			return err
+			return nil, err
 		}
 	}
-	return ctx.Err()
+	return moved, nil
+}
+
+// moveCache only warns of a failure. No task waits for a cache, so it must not keep a node from being drained.
+func (e Evacuation) moveCache(ctx context.Context, v volume.Volume) (moved []string) {
+	moved, err := e.move(ctx, v)
+	if err == nil || ctx.Err() != nil {
+		return moved
+	}
+
+	text := printable.Line(fmt.Sprintf("%s loses its keys if it starts on another node: %v", strings.Join(v.Copies[0].Users, ", "), err))
+	if e.Warn != nil {
+		e.Warn(text)
+	} else {
+		fmt.Fprintln(e.Err, "WARNING:", text)
+	}
+	return nil
+}
+
+// move stops the tasks of a volume before it sends the last changes, so what they save on their way out moves too.
+func (e Evacuation) move(ctx context.Context, v volume.Volume) (moved []string, _ error) {
+	request := volume.Request{Name: v.Name}
+	if e.Destination != nil {
+		request.Node = e.Destination(v)
+	}
+
+	var handover volume.Handover
+	if err := e.Ask(ctx, http.MethodPost, endpoint.MoveRunningVolume.Path, request, &handover); err != nil {
+		return nil, err
+	}
+	printHandover(e.Out, handover)
+	return handover.Volumes, nil
 }
 
 func (e Evacuation) mayStay(v volume.Volume) bool { return e.Force && MayStayByForce(v) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	"skein/manager/api/volume"
@@ -13,6 +14,7 @@ import (
 func TestEvacuation(t *testing.T) {
 	bound := []volume.Copy{{Bound: true}}
 	onNode := []volume.Volume{
+		{Name: "redis", Kind: volume.Unnamed, Copies: []volume.Copy{{MovesAlong: true, Users: []string{"shop_redis"}}}},
 		{Name: "named", Kind: volume.Named, Copies: bound},
 		{Name: "/folder", Kind: volume.Bind, Folder: true, Copies: bound},
 		{Name: "anonymous", Kind: volume.Unnamed, Copies: bound},
@@ -27,11 +29,13 @@ func TestEvacuation(t *testing.T) {
 		force            bool
 		wantMoved        []string
 		wantError        bool
+		wantWarning      string
 	}{
-		{name: "every kind moves", wantMoved: []string{"named", "/folder", "anonymous"}},
+		{name: "every kind moves", wantMoved: []string{"named", "/folder", "anonymous", "redis"}},
+		{name: "a cache stops nothing", failing: "redis", wantMoved: []string{"named", "/folder", "anonymous"}, wantWarning: "shop_redis loses its keys"},
 		{name: "a refusal comes before any move", refused: "anonymous", wantError: true},
 		{name: "a folder fails", failing: "/folder", wantMoved: []string{"named"}, wantError: true},
-		{name: "force leaves a folder", refused: "/folder", force: true, wantMoved: []string{"named", "anonymous"}},
+		{name: "force leaves a folder", refused: "/folder", force: true, wantMoved: []string{"named", "anonymous", "redis"}},
 		{name: "force leaves no named volume", refused: "named", force: true, wantError: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -55,9 +59,13 @@ func TestEvacuation(t *testing.T) {
 				return nil
 			}
 
-			err := Evacuation{Ask: manager, Node: "a", Force: test.force, Out: io.Discard, Err: io.Discard}.Run(t.Context())
+			var warnings strings.Builder
+			err := Evacuation{Ask: manager, Node: "a", Force: test.force, Out: io.Discard, Err: &warnings}.Run(t.Context())
 			if (err != nil) != test.wantError || !slices.Equal(moved, test.wantMoved) {
 				t.Errorf("moved %q with error %v, want %q and an error: %v", moved, err, test.wantMoved, test.wantError)
+			}
+			if !strings.Contains(warnings.String(), test.wantWarning) {
+				t.Errorf("it warns %q, want %q", warnings.String(), test.wantWarning)
 			}
 		})
 	}

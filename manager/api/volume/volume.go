@@ -97,6 +97,8 @@ type Copy struct {
 	Empty      bool     `json:",omitempty"` // it has no files, and no task has had it
 	Users      []string `json:",omitempty"` // services that exist and start tasks on it
 	Bound      bool     `json:",omitempty"` // one of them runs nowhere without it
+	// MovesAlong: no task waits for it, but "--move-volumes" and "machine rm" take it along if they can.
+	MovesAlong bool `json:",omitempty"`
 	// Unwritten: it has only what its node copied there from an image or a project, so no task waits for it.
 	Unwritten bool `json:",omitempty"`
 	// WrittenLate: it is a spare with writes that its node reported after the task had moved on.
