@@ -66,7 +66,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if idle, err = checkPreferences(spec); err != nil {
 			return err
 		}
-		volumes.Open(tx, nil).WithholdDatabase(spec)
+		volumes.Open(tx, nil).MountDataOfModel(spec)
 		if err := volumes.Open(tx, nil).CheckOneOff(spec); err != nil {
 			return err
 		}

@@ -20,6 +20,8 @@ func (c *Catalog) holds(svc *store.Service, cp *Copy) bool {
 	switch {
 	case roams(svc), isGlobal(svc.Spec), c.IsUnwritten(cp):
 		return false
+	case isLent(svc, cp):
+		return true
 	case cp.Kind == volume.Unnamed:
 		isOfSingle := isSingle(svc.Spec) || cp.HeldSingle
 		return KeepsUnnamed(svc.Spec) && isOfSingle && !isCache(svc.Spec, cp) && !c.isAbandoned(svc, cp)

@@ -154,6 +154,10 @@ func (c *Catalog) tasksOn(cp *Copy) (tasks []*store.Task) {
 
 // bind notes that a slot starts on a copy, and on no other of its volume. Of a job only the first slot counts: it may have millions.
 func (c *Catalog) bind(cp *Copy, svc *store.Service, t *store.Task) {
+	if isLent(svc, cp) {
+		return // The volume stays its replica's, whose last use tells whether the service still mounts it.
+	}
+
 	slot := t.Slot
 	if cp.Kind == volume.Unnamed {
 		cp.noteUse(Use{Created: t.Created, Revision: t.Revision})

@@ -8,8 +8,10 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/oneoff"
 	"skein/manager/api/volume"
+	"skein/manager/store"
 	"skein/runtime/errkind"
 )
 
@@ -30,9 +32,9 @@ func (c *Catalog) dataFor(spec *swarm.ServiceSpec, name string) []*Copy {
 	return ofModel
 }
 
-// WithholdDatabase removes from the spec of a one-off command the mounts that have the files of its service's database. The client
-// cannot do that for an image whose server only nodes have seen.
-func (c *Catalog) WithholdDatabase(spec *swarm.ServiceSpec) {
+// MountDataOfModel gives the spec of a one-off command the mounts that only the leader knows of. It takes away those with the files of its
+// service's database, which the client cannot do for an image whose server only nodes have seen.
+func (c *Catalog) MountDataOfModel(spec *swarm.ServiceSpec) {
 	if !oneoff.Is(spec) {
 		return
 	}
@@ -42,10 +44,42 @@ func (c *Catalog) WithholdDatabase(spec *swarm.ServiceSpec) {
 	}
 
 	seen := c.programOf(model.Spec)
+	hasDatabase := func(m mount.Mount) bool { return volume.ExposesDatabase(m, containerOf(model.Spec), seen) }
 	container := containerOf(spec)
-	container.Mounts = slices.DeleteFunc(container.Mounts, func(m mount.Mount) bool {
-		return volume.ExposesDatabase(m, containerOf(model.Spec), seen)
-	})
+	container.Mounts = slices.DeleteFunc(container.Mounts, hasDatabase)
+
+	for _, cp := range c.anonymousToLend(model, spec) {
+		// With its name and without its labels, the node neither refills the volume nor deletes it with the command's container.
+		lent := mount.Mount{Type: mount.TypeVolume, Source: cp.Name, Target: cp.target(), VolumeOptions: &mount.VolumeOptions{NoCopy: true}}
+		if hasDatabase(lent) {
+			continue
+		}
+
+		container.Mounts = slices.DeleteFunc(container.Mounts, func(m mount.Mount) bool { return volume.IsUnnamedAt(cp.Name, m.Target) })
+		container.Mounts = append(container.Mounts, lent)
+	}
+}
+
+// anonymousToLend returns the anonymous volumes in which a service's only replica has data, and which a one-off command would have too.
+func (c *Catalog) anonymousToLend(model *store.Service, spec *swarm.ServiceSpec) (lent []*Copy) {
+	// Whoever may create the command may deploy its stack, but its label can name any service.
+	isOfStack := spec.Labels[api.StackLabel] == model.Spec.Labels[api.StackLabel]
+	if !isOfStack || !isSingle(model.Spec) {
+		return nil
+	}
+
+	for _, cp := range c.writtenAnonymous(model.Spec) {
+		isInUse := c.isAlone(model, cp.SlotOf(model)) && !c.isAbandoned(model, cp)
+		if isInUse && cp.target() != "" && !isCovered(spec, cp.Name) {
+			lent = append(lent, cp)
+		}
+	}
+	return lent
+}
+
+// isLent reports whether a copy is a replica's anonymous volume that a one-off command mounts by its name.
+func isLent(svc *store.Service, cp *Copy) bool {
+	return cp.Kind == volume.Unnamed && oneoff.Is(svc.Spec)
 }
 
 // CheckOneOff refuses a one-off command whose data is on a node that is down, removed or drained.

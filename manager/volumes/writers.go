@@ -44,10 +44,8 @@ func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
 
 // soleWriterByDefault is the part of SoleWriter that volume.LabelWriters lifts.
 func (c *Catalog) soleWriterByDefault(spec *swarm.ServiceSpec) string {
-	for _, cp := range c.Unnamed(spec) {
-		if !c.IsUnwritten(cp) && !isCache(spec, cp) {
-			return soleWriter(spec, cp.Name)
-		}
+	if written := c.writtenAnonymous(spec); len(written) > 0 {
+		return soleWriter(spec, written[0].Name)
 	}
 	return soleWriter(spec, "")
 }

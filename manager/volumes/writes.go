@@ -14,7 +14,10 @@ func (c *Catalog) WritesData(spec *swarm.ServiceSpec) bool {
 	if slices.ContainsFunc(containerOf(spec).Mounts, volume.WritesLastingData) {
 		return true
 	}
-	return slices.ContainsFunc(c.Unnamed(spec), func(cp *Copy) bool {
-		return !c.IsUnwritten(cp) && !isCache(spec, cp) && !isCovered(spec, cp.Name)
-	})
+	return slices.ContainsFunc(c.writtenAnonymous(spec), func(cp *Copy) bool { return !isCovered(spec, cp.Name) })
+}
+
+// writtenAnonymous returns the anonymous volumes that a service has written to, apart from caches.
+func (c *Catalog) writtenAnonymous(spec *swarm.ServiceSpec) []*Copy {
+	return slices.DeleteFunc(c.Unnamed(spec), func(cp *Copy) bool { return c.IsUnwritten(cp) || isCache(spec, cp) })
 }

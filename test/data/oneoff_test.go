@@ -20,7 +20,7 @@ services:
     command: [sleep, "99999"]
     environment: {PGHOST: db, PGUSER: postgres, VERSION: "${VERSION:-1}"}
     secrets: [key]
-    volumes: ["files:/files"]
+    volumes: ["files:/files", "/uploads"]
 volumes: {pg: {}, files: {}}
 secrets: {key: {file: key}}
 `
@@ -76,6 +76,11 @@ func TestOneOffCommands(t *testing.T) {
 		{name: "named volume", want: "migrated", script: `
 			run -- sh -c 'echo migrated >/files/schema'
 			skein exec shop_web -- cat /files/schema`},
+		{name: "anonymous volume", want: "photo\nthumbnail", script: `
+			skein exec shop_web -- sh -c 'echo photo >/uploads/a'
+			await run -- test -e /uploads/a # The node reports the first write within a second.
+			run -- sh -c 'echo thumbnail >/uploads/b'
+			skein exec shop_web -- cat /uploads/a /uploads/b`},
 		{name: "import through deploys", want: "1000|sesame", script: `
 			sql 'create table imported (n int, key text)'
 			run -- sh -ec 'rows() { seq 500 | sed "s/$/,$(cat /run/secrets/key)/"; }
