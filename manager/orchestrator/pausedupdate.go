@@ -90,7 +90,7 @@ func (v *serviceView) tasksWithDataOf(at place, old, later *swarm.ServiceSpec) (
 
 	// The undeclared files of a cache are not handed back to an older image.
 	passesBetweenImages := func(cp *volumes.Copy) bool {
-		return !volume.IsUndeclaredCache(cp.Name) || !volume.IsCacheServer(old.TaskTemplate.ContainerSpec)
+		return !volume.IsUndeclaredCache(cp.Name) || !volume.IsCache(old.TaskTemplate.ContainerSpec, volume.CacheDirectory)
 	}
 	if ofSlot || slices.ContainsFunc(volumes.Open(v.view, nil).Unnamed(old), passesBetweenImages) {
 		return v.view.TasksBySlot(v.svc.Id, at.slot, at.node), false
@@ -123,8 +123,9 @@ func commonVolumes(old, current *swarm.ServiceSpec) (shared, ofSlot bool) {
 	}
 	for _, m := range current.TaskTemplate.ContainerSpec.Mounts {
 		inBoth := slices.ContainsFunc(old.TaskTemplate.ContainerSpec.Mounts, func(o mount.Mount) bool { return o.Source == m.Source })
+		isWritableBind := m.Type == mount.TypeBind && m.Source != "" && !m.ReadOnly
 		switch {
-		case !volume.MayShareData(m) || !inBoth:
+		case !inBoth, !volume.IsNamed(m) && !isWritableBind: // A volume counts even if it is read-only.
 		case strings.Contains(m.Source, ".Task."):
 			ofSlot = true
 		default:

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/knowndb"
@@ -44,8 +43,9 @@ func (c *Catalog) writesOnlyScratch(svc *store.Service) bool {
 
 	hasScratch := false
 	for _, m := range container.Mounts {
+		folder := volume.DataBind(m)
 		switch {
-		case c.isScratchFolder(m):
+		case folder != "" && c.IsFolder(folder) && IsDispensable(svc.Spec, volume.StorageOf(m), m.Target):
 			hasScratch = true
 		case isAnonymous(m) && volume.IsCachePath(m.Target):
 		case volume.IsLocal(m), volume.StorageOf(m).DataPath() != "":
@@ -68,14 +68,6 @@ func IsDispensable(spec *swarm.ServiceSpec, storage volume.Storage, target strin
 		return volume.SavesNothing(container)
 	}
 	return volume.IsCachePath(target) || hasScratchName(target) || hasScratchName(storage.Path) || isNamedAsCache(storage.Name)
-}
-
-func (c *Catalog) isScratchFolder(m mount.Mount) bool {
-	folder := volume.DataBind(m)
-	if folder == "" || !c.IsFolder(folder) {
-		return false
-	}
-	return volume.IsCachePath(m.Target) || hasScratchName(folder)
 }
 
 // isNamedAsCache takes a volume such as shop_gem_cache. A name that ends in "log" says less: an audit log is data.

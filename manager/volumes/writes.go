@@ -11,8 +11,10 @@ import (
 // WritesData reports whether a service has data that outlives its tasks: a writable named volume of any driver, a writable folder, or an
 // anonymous volume that it has written to and that is no cache.
 func (c *Catalog) WritesData(spec *swarm.ServiceSpec) bool {
-	if slices.ContainsFunc(containerOf(spec).Mounts, volume.WritesLastingData) {
-		return true
+	for _, m := range containerOf(spec).Mounts {
+		if volume.IsNamed(m) && !m.ReadOnly || volume.DataBind(m) != "" {
+			return true
+		}
 	}
 	return slices.ContainsFunc(c.writtenAnonymous(spec), func(cp *Copy) bool { return !isCovered(spec, cp.Name) })
 }

@@ -131,7 +131,7 @@ func isDatabase(statefulness api.Statefulness, mounts []container.MountPoint) bo
 		return statefulness == api.Statefulness_STATEFUL_ALWAYS
 	}
 	return slices.ContainsFunc(mounts, func(m container.MountPoint) bool {
-		return volume.MayHoldData(mount.Mount{Type: m.Type, ReadOnly: !m.RW})
+		return volume.MayKeepWrites(mount.Mount{Type: m.Type, ReadOnly: !m.RW})
 	})
 }
 

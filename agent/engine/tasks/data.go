@@ -120,7 +120,7 @@ func (t *controller) redisMount(img image.Image, isDeclared bool, stack string) 
 		return err == nil
 	}
 	slot := volume.RedisSlot{
-		Persists:      !volume.IsCacheServer(t.spec.ContainerSpec),
+		Persists:      !volume.IsCache(t.spec.ContainerSpec, volume.CacheDirectory),
 		ImageDeclares: isDeclared,
 		HasDeclared:   exists(volume.UnnamedName(t.a.ServiceName, t.a.Slot, volume.CacheDirectory)),
 		HasUndeclared: exists(volume.UndeclaredCacheName(t.a.ServiceName, t.a.Slot)),

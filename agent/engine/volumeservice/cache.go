@@ -38,7 +38,8 @@ func cacheOf(r record.Container) (_ record.Volume, found bool) {
 }
 
 func isCacheServer(r record.Container) bool {
-	return volume.IsCacheServer(&swarm.ContainerSpec{Image: r.Config.Image, Command: r.Config.Entrypoint, Args: r.Config.Cmd, Env: r.Config.Env})
+	spec := &swarm.ContainerSpec{Image: r.Config.Image, Command: r.Config.Entrypoint, Args: r.Config.Cmd, Env: r.Config.Env}
+	return volume.IsCache(spec, volume.CacheDirectory)
 }
 
 // TakeOverCache gives a container that is about to start its folder. It is no part of Prepare, which "docker cp" calls for ended tasks too.

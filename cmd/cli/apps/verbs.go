@@ -201,7 +201,7 @@ func isJob(spec swarm.ServiceSpec) bool {
 }
 
 func webTier(spec swarm.ServiceSpec) bool {
-	return len(route.LenientOfSpec(&spec)) > 0 && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, volume.MayHoldData)
+	return len(route.LenientOfSpec(&spec)) > 0 && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, volume.MayKeepWrites)
 }
 
 // RollbackCommand is "rollback".

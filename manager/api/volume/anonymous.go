@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/knowndb"
+	"skein/manager/api/redisargs"
 )
 
 // AnnotationVolumes is on the descriptor with which a daemon answers for an image by its digest. It is the JSON of the image's Volumes.
@@ -21,7 +22,12 @@ func IsCache(container *swarm.ContainerSpec, target string) bool {
 	if IsCachePath(target) {
 		return true
 	}
-	return IsCacheServer(container) && (path.Clean(target) == CacheDirectory || !persistsByDefault(container))
+
+	command := slices.Concat(container.Command, container.Args)
+	if !IsRedisImage(container.Image) || redisargs.AsksForPersistence(command, container.Env) {
+		return false
+	}
+	return path.Clean(target) == CacheDirectory || !persistsByDefault(container)
 }
 
 // IsCachePath reports whether a path in a container is one where programs keep only what they can make again or do without.

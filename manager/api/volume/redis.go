@@ -1,13 +1,11 @@
 package volume
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/knowndb"
-	"skein/manager/api/redisargs"
 )
 
 // This file says whether a Redis or Valkey is a cache, and which anonymous volume has its files.
@@ -16,13 +14,6 @@ import (
 func IsRedisImage(image string) bool {
 	known, _ := knowndb.OfImage(image)
 	return known.Name == knowndb.Redis
-}
-
-// IsCacheServer reports whether a container is a Redis or Valkey whose command and environment do not ask for persistence.
-// That settles its CacheDirectory. For other paths, ask IsCache.
-func IsCacheServer(container *swarm.ContainerSpec) bool {
-	command := slices.Concat(container.Command, container.Args)
-	return IsRedisImage(container.Image) && !redisargs.AsksForPersistence(command, container.Env)
 }
 
 // persistsByDefault reports whether a Redis keeps its data although nobody has asked for that, as Bitnami's does. Those images declare no
@@ -36,7 +27,7 @@ func persistsByDefault(container *swarm.ContainerSpec) bool {
 	isTurnedOff := strings.EqualFold(variableIn(container.Env, known.PersistsUnless), "no")
 	directory := directoryOf(known, container)
 	files, _ := mountOf(container, directory)
-	return !isTurnedOff && directory != CacheDirectory && keepsWrites(files)
+	return !isTurnedOff && directory != CacheDirectory && files.Target != "" && MayKeepWrites(files)
 }
 
 // CacheDirectory is where the usual images keep their files. Since Redis 8 they no longer declare it as a volume.
@@ -47,7 +38,7 @@ const undeclaredCache = "undeclared" + CacheDirectory
 
 // UndeclaredCacheName names the anonymous volume that a slot gets for a CacheDirectory which its image does not declare. The volume of a
 // declared one has another name, so a cache of Redis 7 never finds a dump of Redis 8, which it cannot read.
-// The name does not say that the files are a cache: only IsCacheServer does.
+// The name does not say that the files are a cache: only IsCache does.
 func UndeclaredCacheName(service string, slot uint64) string {
 	return UnnamedName(service, slot, undeclaredCache)
 }

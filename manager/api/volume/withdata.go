@@ -3,7 +3,6 @@ package volume
 import (
 	"slices"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/knowndb"
@@ -20,7 +19,7 @@ func IsDatabaseWithData(container *swarm.ContainerSpec) bool {
 	// Skein knows neither the directory nor the programs of such a product.
 	if known.Directory == "" {
 		runsItsServer := len(container.Command)+len(container.Args) == 0
-		return slices.ContainsFunc(container.Mounts, keepsWrites) || known.DeclaresVolume && runsItsServer
+		return slices.ContainsFunc(container.Mounts, MayKeepWrites) || known.DeclaresVolume && runsItsServer
 	}
 
 	server, isServer := ServerOf(container, Program{})
@@ -33,7 +32,7 @@ func IsDatabaseWithData(container *swarm.ContainerSpec) bool {
 	if files.Target == "" {
 		return server.Role == RoleServer
 	}
-	return keepsWrites(files)
+	return MayKeepWrites(files)
 }
 
 // InitDirectory returns the data directory of a server whose image runs init scripts while that is empty. It is "" for other containers,
@@ -44,8 +43,4 @@ func InitDirectory(container *swarm.ContainerSpec, seen Program) string {
 		return ""
 	}
 	return directory
-}
-
-func keepsWrites(m mount.Mount) bool {
-	return !m.ReadOnly && (m.Type == mount.TypeVolume || m.Type == mount.TypeBind || m.Type == mount.TypeCluster)
 }
