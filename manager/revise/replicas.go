@@ -6,6 +6,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/volumes"
 )
 
 // FileReplicas is what an earlier file has said about the replicas of a service.
@@ -113,6 +114,9 @@ func (r *revision) decideStopped(d *draft) {
 		// Whoever deploys a new version of a site wants it to answer. A worker may have been stopped because it does harm.
 		d.scale(r.replicasBeforeZero(d))
 		r.say(project.Warns, `service %s was scaled to 0, and this deploy scales it to %d: to keep it stopped, give it "deploy: {replicas: 0}"`, name, replicasOf(d.Spec))
+	case volumes.Open(r.tx, nil).AwaitsNewInit(d.have.Spec):
+		// It was stopped for the reset of its volume. The hooks and apps of this deploy need it.
+		d.scale(r.replicasBeforeZero(d))
 	default:
 		r.say(project.Warns, `service %s was scaled to 0 and stays stopped: start it with "skein service scale %[1]s=%d"`, name, r.replicasBeforeZero(d))
 	}

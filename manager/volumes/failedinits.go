@@ -92,6 +92,11 @@ func (c *Catalog) FailedInits(spec *swarm.ServiceSpec) (list []FailedInit) {
 	return list
 }
 
+// AwaitsNewInit reports whether the last first start of a service has failed, also if a person has reset its volume since.
+func (c *Catalog) AwaitsNewInit(spec *swarm.ServiceSpec) bool {
+	return slices.ContainsFunc(c.initializedBy(spec), func(cp *Copy) bool { return cp.Init.FailedAt != 0 })
+}
+
 // AcceptInit takes a person's word that the data of a volume is complete.
 func (c *Catalog) AcceptInit(name string) {
 	for _, cp := range c.Data(name) {

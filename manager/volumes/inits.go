@@ -133,8 +133,9 @@ func (c *Catalog) SettleInits() (isUnderWay bool) {
 	return isUnderWay
 }
 
+// settleInit leaves a mark that has become void to the next claim: see AwaitsNewInit.
 func (c *Catalog) settleInit(cp *Copy) {
-	if init := c.initOf(cp); init != cp.Init {
+	if init := c.initOf(cp); cp.Init.isOpen() && init != cp.Init {
 		cp.Init = init
 		c.put(cp)
 	}

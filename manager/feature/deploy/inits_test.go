@@ -239,9 +239,12 @@ func TestTheStepsAfterAFailedInit(t *testing.T) {
 
 		c.send(initialized("pg", "broken", replicas(0)))
 		time.Sleep(time.Minute)
+		c.wantMark(mended, true)
 		c.resetVolume("pg")
 
-		c.deploy(mended, project.Succeeded)
+		if result := c.deploy(mended, project.Succeeded); result.Services[0].Ready != 1 {
+			t.Errorf("the database has not started: %s", ledger.Encode(result))
+		}
 		c.wantMark(mended, false)
 	})
 }
@@ -259,7 +262,7 @@ func TestAnInitThatFailsAgainOutsideADeploy(t *testing.T) {
 
 		c.send(initialized("pg", "broken", replicas(1)))
 		time.Sleep(time.Minute)
-		c.send(initialized("pg", "broken", replicas(0))) // Nothing but the leader's loop has seen those tasks.
+		c.must(c.control.RemoveService(c.Context(), &api.RemoveRequest{Ref: "shop_db"})) // Only the leader's loop has seen its tasks.
 		c.wantMark(broken, true)
 	})
 }
