@@ -6221,6 +6221,9 @@ components:
         ID:
           description: ID and Generation are stored with the data. The generation grows when the copy moves to another node or is replaced.
           type: string
+        MovesAlong:
+          description: 'MovesAlong: no task waits for it, but "--move-volumes" and "machine rm" take it along if they can.'
+          type: boolean
         Node:
           description: host name, id
           type: string
