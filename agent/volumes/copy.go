@@ -13,6 +13,20 @@ import (
 // maxDepth bounds the nesting of a copied tree: one descriptor per level and side.
 const maxDepth = 256
 
+// CopyTree makes the empty directory to a copy of from, and waits until the disk has it.
+func CopyTree(to string, from *os.File) error {
+	dir, err := os.Open(to)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+
+	if err := copyDir(dir, from, 0); err != nil {
+		return err
+	}
+	return unix.Syncfs(int(dir.Fd()))
+}
+
 // copyDurably copies the entries of from, and waits until the disk has them.
 func copyDurably(to, from *os.File) error {
 	if err := copyEntries(to, from, 0); err != nil {

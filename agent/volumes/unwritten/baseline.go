@@ -31,6 +31,8 @@ type baseline struct {
 	Inodes string `json:",omitempty"`
 	// MountPoints are left out of both digests, as long as they are directories or empty files.
 	MountPoints []string `json:",omitempty"`
+	// Successor is that of a directory which the node is about to put in this one's place.
+	Successor *baseline `json:",omitempty"`
 }
 
 // identityOf has the time of birth, since the number of an inode is soon used again. It is empty if the directory cannot be read.
@@ -48,7 +50,9 @@ func (t *Tracker) compare(tr *tree) error {
 		return t.takeBaseline(tr, &scan{maxEntries: 0})
 	}
 	if identityOf(tr.dir) != tr.baseline.Root {
-		return errReplaced
+		if err := t.acceptSuccessor(tr); err != nil {
+			return err
+		}
 	}
 	if tr.baseline.Inodes != "" {
 		quick := &scan{maxEntries: maxEntries, skipsBytes: true}
