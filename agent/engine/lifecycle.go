@@ -148,11 +148,12 @@ func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Conta
 	if err := e.Networks.WriteFiles(r); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
+	defer e.Volumes.LockStart(r)()
 	defer e.Volumes.Release(c) // from here on its record says whether it runs
 	if err := e.Volumes.TakeOverCache(ctx, c, rootfs); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
-	if err := e.Volumes.Prepare(ctx, c, rootfs); err != nil {
+	if err := e.Volumes.PrepareStart(ctx, c, rootfs); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
 	cfg, err := e.runtimeConfig(r, rootfs, netns)

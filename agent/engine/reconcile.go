@@ -43,6 +43,7 @@ func (e *Engine) reconcile(ctx context.Context) error {
 		e.identifyJoins(c)
 	}
 	e.Volumes.UnmountIdle()
+	e.Volumes.SettleAll()
 	return e.removeLeftovers(ctx)
 }
 

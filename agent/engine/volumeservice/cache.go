@@ -2,18 +2,15 @@ package volumeservice
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path"
 	"slices"
-	"syscall"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/engine/containers"
-	"skein/agent/engine/files"
 	"skein/agent/engine/record"
 	"skein/agent/volumes"
 	"skein/manager/api/knowndb"
@@ -50,17 +47,14 @@ func (vs *Service) TakeOverCache(ctx context.Context, c *containers.Entry, rootf
 		return nil
 	}
 
-	image, err := files.OpenImage(rootfs)
+	image := imageOf(rootfs)
+	defer image.close()
+	shipped, err := image.folder(cache.Target)
 	if err != nil {
-		return fmt.Errorf("volume %s: open the image: %w", cache.Name, err)
+		return fmt.Errorf("volume %s: %w", cache.Name, err)
 	}
-	defer image.Close()
-
-	shipped, err := files.OpenIn(image, cache.Target, os.O_RDONLY|syscall.O_DIRECTORY)
-	if err == nil {
+	if shipped != nil {
 		defer shipped.Close()
-	} else if !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("volume %s: open %s of the image: %w", cache.Name, cache.Target, err)
 	}
 
 	shipsFiles, err := volumes.ShipsFiles(shipped)

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"syscall"
 
 	"skein/agent/engine/containers"
-	"skein/agent/engine/files"
 	"skein/agent/engine/record"
 	"skein/agent/volumes"
 	"skein/runtime"
@@ -18,6 +16,16 @@ import (
 // Prepare mounts volumes with options, and copies what the image has at a volume's target into a volume that is empty. Of containers
 // that start together the first one fills it, the others wait. Containers with other volumes do not.
 func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount) error {
+	return vs.prepare(ctx, c, rootfs, false)
+}
+
+// PrepareStart is Prepare for a container that is about to run, whose image its volumes may follow. "docker cp" with an ended task must
+// not bring that task's files back.
+func (vs *Service) PrepareStart(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount) error {
+	return vs.prepare(ctx, c, rootfs, true)
+}
+
+func (vs *Service) prepare(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount, isStart bool) error {
 	r := c.Record()
 	defer vs.allowMountPoints(r) // The image may bring some of them.
 	data := dataOf(r)
@@ -25,7 +33,9 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 		return nil
 	}
 	defer vs.filling.lock(named(data...))() // Folders too: one may be being restored or moved.
-	var root *os.File
+	image := imageOf(rootfs)
+	defer image.close()
+
 	for _, v := range r.Volumes {
 		if err := vs.cfg.Store.Mount(ctx, v.Name); err != nil {
 			return err
@@ -33,31 +43,16 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 		if err := vs.cfg.Store.FinishPopulate(v.Name); err != nil {
 			return err
 		}
-		if !v.NoCopy {
-			if err := vs.dropLostAndFound(v.Name); err != nil {
-				return fmt.Errorf("volume %s: %w", v.Name, err)
+		vs.settle(v.Name, c)
+	}
+
+	for _, v := range r.Volumes {
+		if isStart {
+			if err := vs.followImage(c, v, image); err != nil {
+				return err
 			}
 		}
-		empty, err := vs.cfg.Store.Empty(v.Name)
-		if err != nil {
-			return err
-		}
-		inUse := slices.ContainsFunc(vs.cfg.Containers.All(), func(o *containers.Entry) bool { return o != c && o.Mounts(v.Name) })
-		mayFill := empty
-		if v.Subpath != "" {
-			mayFill = !inUse
-		}
-		if v.NoCopy || !mayFill {
-			continue
-		}
-		if root == nil {
-			if root, err = files.OpenImage(rootfs); err != nil {
-				return fmt.Errorf("volume %s: open the image: %w", v.Name, err)
-			}
-			defer root.Close()
-		}
-		// The container that has the volume may just have written its first file.
-		if err := vs.populate(v, root, inUse); err != nil && !errors.Is(err, volumes.ErrNotEmpty) {
+		if err := vs.fillIfEmpty(c, v, image); err != nil {
 			return err
 		}
 	}
@@ -65,22 +60,57 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 	return nil
 }
 
-func (vs *Service) populate(v record.Volume, root *os.File, inUse bool) error {
-	src, err := files.OpenIn(root, v.Target, os.O_RDONLY|syscall.O_DIRECTORY)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return nil // nothing to copy
+func (vs *Service) isMountedByOthers(c *containers.Entry, volume string) bool {
+	return slices.ContainsFunc(vs.cfg.Containers.All(), func(other *containers.Entry) bool { return other != c && other.Mounts(volume) })
+}
+
+func (vs *Service) fillIfEmpty(c *containers.Entry, v record.Volume, image *imageFolders) error {
+	if v.NoCopy {
+		return nil
 	}
+	if err := vs.dropLostAndFound(v.Name); err != nil {
+		return fmt.Errorf("volume %s: %w", v.Name, err)
+	}
+
+	mayFill, err := vs.cfg.Store.Empty(v.Name)
 	if err != nil {
-		return fmt.Errorf("volume %s: open %s of the image: %w", v.Name, v.Target, err)
+		return err
+	}
+	inUse := vs.isMountedByOthers(c, v.Name)
+	if v.Subpath != "" {
+		mayFill = !inUse
+	}
+	if !mayFill {
+		return nil
+	}
+
+	src, err := image.folder(v.Target)
+	if err != nil {
+		return fmt.Errorf("volume %s: %w", v.Name, err)
+	}
+	if src == nil {
+		return nil
 	}
 	defer src.Close()
+
+	// The container that has the volume may just have written its first file.
+	if err := vs.populate(c.Record(), v, src, inUse); !errors.Is(err, volumes.ErrNotEmpty) {
+		return err
+	}
+	return nil
+}
+
+func (vs *Service) populate(r record.Container, v record.Volume, src *os.File, inUse bool) error {
 	if v.Subpath != "" {
 		return vs.cfg.Store.PopulateSubpath(v.Name, v.Subpath, src)
+	}
+	if err := vs.recordFill(r, v, src); err != nil {
+		return fmt.Errorf("fill volume %s from the image: %w", v.Name, err)
 	}
 
 	fill := func() error { return vs.cfg.Store.Populate(v.Name, src, inUse) }
 	if inUse {
-		return fill() // The copy counts as a write, since the other container's writes could not be told from it.
+		return fill() // To the tracker the copy is a write, since the other container's writes could not be told from it.
 	}
 	return vs.unwritten.CopyImage(vs.cfg.Store.Path(v.Name), fill)
 }
@@ -90,6 +120,11 @@ func (vs *Service) Release(c *containers.Entry) {
 	c.SetMounting(false)
 	vs.recheckAfterEnd(c.Record())
 	vs.dropOutlivedCache(c)
+	for _, v := range c.Record().Volumes {
+		if !v.Anonymous {
+			vs.settleAfter(v.Name)
+		}
+	}
 	if slices.ContainsFunc(c.Record().Volumes, func(v record.Volume) bool { return !v.Anonymous }) {
 		vs.Sync.Changed() // one may be new, or have its first files
 	}

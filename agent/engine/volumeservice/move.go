@@ -32,6 +32,7 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	if err := errors.Join(store.checkMovable(name), vs.Movable(name)); err != nil {
 		return err
 	}
+	vs.settle(name, nil) // What a replaced task has written must go along.
 	labels := map[string]string{}
 	if size := v.Options[api.VolumeSize]; size != "" {
 		labels[sizeLabel] = size

@@ -59,6 +59,8 @@ type Service struct {
 	pausing volumeLocks
 	naming  volumeLocks // as use, for the calls to plugins; taken before the other two
 
+	starting volumeLocks // see LockStart; taken before filling
+
 	unwritten *unwritten.Tracker
 }
 

@@ -62,14 +62,18 @@ func (vs *Service) dataDirs(r record.Container) map[string]string {
 // allowMountPoints keeps what the runtime makes at a container's start from counting as a write.
 func (vs *Service) allowMountPoints(r record.Container) {
 	for target, dir := range vs.dataDirs(r) {
-		var nested []string
-		for _, made := range pathsMadeAtStart(r) {
-			if name, isBelow := strings.CutPrefix(path.Clean(made), target+"/"); isBelow {
-				nested = append(nested, name)
-			}
-		}
-		vs.unwritten.AllowMountPoints(dir, nested)
+		vs.unwritten.AllowMountPoints(dir, pathsMadeBelow(r, target))
 	}
+}
+
+// pathsMadeBelow returns what the runtime makes in a folder of a container, by the names in that folder.
+func pathsMadeBelow(r record.Container, folder string) (names []string) {
+	for _, made := range pathsMadeAtStart(r) {
+		if name, isBelow := strings.CutPrefix(path.Clean(made), path.Clean(folder)+"/"); isBelow {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func pathsMadeAtStart(r record.Container) []string {

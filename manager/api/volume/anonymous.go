@@ -34,10 +34,11 @@ func IsCache(container *swarm.ContainerSpec, target string) bool {
 func IsCachePath(target string) bool {
 	target = path.Clean(target)
 	isWithin := func(dir string) bool { return strings.HasPrefix(target+"/", dir+"/") }
-
-	// What is below a node_modules does not count: an app that npm has installed may keep its data there.
-	return path.Base(target) == "node_modules" || slices.ContainsFunc(cachePaths, isWithin)
+	return IsNodeModules(target) || slices.ContainsFunc(cachePaths, isWithin)
 }
+
+// IsNodeModules is false for what is below a node_modules: an app that npm has installed may keep its data there.
+func IsNodeModules(target string) bool { return path.Base(target) == "node_modules" }
 
 // NoteOnAnonymous is what a plan says of an anonymous volume of an image, given whether a task that has written to it waits for it.
 func NoteOnAnonymous(image string, holds bool) string {
