@@ -3660,6 +3660,16 @@ components:
     project.LocalFiles:
       description: LocalFiles says that a client has files at the path of a Bind. By their samples, a node can tell whether it has the same.
       properties:
+        Built:
+          description: Built are samples of a folder such as dist, which stays behind although the bind gets the files that git tracks.
+          items:
+            $ref: '#/components/schemas/project.FileSample'
+          type:
+            - array
+            - "null"
+        BuiltFolder:
+          description: BuiltFolder is that folder's name below the bound one.
+          type: string
         LacksReadOnly:
           description: LacksReadOnly says that only a missing :ro keeps the files from being uploaded.
           type: boolean

@@ -15,24 +15,31 @@ import (
 // maxSampledEntries bounds the search for samples in a folder such as node_modules.
 const maxSampledEntries = 2000
 
-// sampleBinds leaves out the binds that the file decides about, and data.
+// sampleBinds leaves out the binds that the file decides about, and data without the output of a build.
 func (s *Stack) sampleBinds(binds []project.Bind) (all []project.LocalFiles) {
 	for _, b := range binds {
-		if b.IsDecided() || b.Outcome() == project.BindData {
+		bound := s.bound[b.Source]
+		if b.IsDecided() || b.Outcome() == project.BindData && len(bound.built.files) == 0 {
 			continue
 		}
 
 		// Where git tracks files, those are what tasks must get.
-		bound := s.bound[b.Source]
 		names := bound.tracked
+		if b.Outcome() == project.BindData {
+			names = bound.built.files
+		}
 		for _, f := range slices.Concat(b.Files, b.Seeds) {
 			names = append(names, f.Name)
 		}
 		if len(names) == 0 {
-			names = s.someFilesOf(b.Source)
+			names = s.someFilesOf(b.Source, ".")
 		}
 
 		local := project.LocalFiles{Path: b.Path, Source: nodePath(b.Source), Samples: newestAndOldest(b.Source, names)}
+		if b.Outcome() == project.BindSeeded {
+			local.BuiltFolder = bound.built.folder
+			local.Built = newestAndOldest(b.Source, bound.built.files)
+		}
 		local.SeedsFailed = bound.seedsFailure != nil
 		local.LacksReadOnly = b.Relative && len(bound.writable) > 0 && s.writerOf(b.Source) == ""
 		if len(local.Samples) > 0 || local.SeedsFailed {
@@ -42,16 +49,16 @@ func (s *Stack) sampleBinds(binds []project.Bind) (all []project.LocalFiles) {
 	return all
 }
 
-// someFilesOf returns files that tasks would miss without a bound path. The name of the path itself is "".
-func (s *Stack) someFilesOf(source string) (names []string) {
+// someFilesOf returns files in a folder of a bound path that tasks would miss without it. The name of the path itself is "".
+func (s *Stack) someFilesOf(source, folder string) (names []string) {
 	if info, err := os.Stat(source); err != nil || !info.IsDir() {
 		return []string{""}
 	}
 
 	isUnwanted := s.skipUnwanted(source)
 	entries := 0
-	_ = fs.WalkDir(os.DirFS(source), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || name == "." {
+	_ = fs.WalkDir(os.DirFS(source), folder, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == folder {
 			return nil // What this user may not read, such as the files of a container, is not the project's.
 		}
 		entries++
@@ -124,7 +131,8 @@ func (s *Stack) mayBeRefused(b project.Bind) bool {
 	}
 
 	mounts := s.deployedMounts(filepath.Join(s.dir, b.Path))
-	isNew := len(mounts) == 0 && b.Outcome() != project.BindSeeded
+	missesFiles := b.Outcome() != project.BindSeeded || len(s.localFiles[i].Built) > 0
+	isNew := len(mounts) == 0 && missesFiles
 	isWholeProject := b.Path == "." && len(mounts) > 0
 	return isNew || isWholeProject || s.localFiles[i].SeedsFailed
 }

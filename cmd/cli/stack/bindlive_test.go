@@ -23,6 +23,11 @@ func TestSamplesOfBinds(t *testing.T) {
 		{name: "missing", volumes: "./gone:/www"},
 		{name: "clutter and a placeholder", volumes: "./clutter:/www"},
 		{name: "files beside a tracked placeholder", volumes: "./uploads:/www"},
+		{name: "built beside a tracked placeholder", volumes: "./build:/www", want: "./build [page] lacks :ro"},
+		{name: "built beside tracked files", volumes: "./public:/www", want: "./public [index] built in build: [build/app.js] lacks :ro"},
+		{name: "built below a volume", volumes: "./public:/www, /www/build", want: "./public [index] lacks :ro"},
+		{name: "built, and left to the node", volumes: "./build:/www", more: "x-skein: {binds: {./build: node}}"},
+		{name: "source code in a folder named build", volumes: "./tools:/tools", want: "./tools [build/run] lacks :ro"},
 		{name: "all its files have binds", volumes: "./conf:/conf, './conf/a:/conf/a:ro'"},
 		{name: "a path of the machine", volumes: "/etc/passwd:/etc/passwd"},
 	} {
@@ -30,13 +35,15 @@ func TestSamplesOfBinds(t *testing.T) {
 			writeTree(t, map[string]string{
 				"dist/old": "1", "dist/between": "1", "dist/new": "1", "src/code": "1", "src/node_modules/a": "1", "app.db": "\x00", "conf/a": "1",
 				"clutter/.DS_Store": "1", "clutter/.gitkeep": "", "uploads/.gitkeep": "", "uploads/photo": "1",
+				"build/.gitkeep": "", "build/page": "1", "public/index": "1", "public/build/app.js": "1", "public/dist/.gitkeep": "",
+				"tools/build/run": "1", "tools/build/run.pyc": "1", "src/node_modules/b/dist/b.js": "1",
 			})
 			for i, name := range []string{"dist/old", "dist/between"} {
 				if err := os.Chtimes(name, time.Time{}, time.Unix(1e9+int64(i), 0)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			track("src/code", "uploads/.gitkeep")
+			track("src/code", "uploads/.gitkeep", "build/.gitkeep", "public/index", "tools/build/run")
 			volumes := strings.ReplaceAll(c.volumes, "${HERE}", must(os.Getwd()))
 
 			s := readText(t, "services: {web: {image: a, volumes: [%s]}}\n%s", volumes, c.more)
@@ -50,6 +57,9 @@ func TestSamplesOfBinds(t *testing.T) {
 					names = append(names, sample.Name)
 				}
 				got += fmt.Sprint(local.Path, " ", names)
+				if len(local.Built) > 0 {
+					got += fmt.Sprintf(" built in %s: [%s]", local.BuiltFolder, local.Built[0].Name)
+				}
 				if local.LacksReadOnly {
 					got += " lacks :ro"
 				}

@@ -40,6 +40,8 @@ type boundPath struct {
 	outsideGit   bool     // it has no seeds, because it is in no checkout
 	seedsFailure error    // it has no seeds, because its tracked files are too large or cannot be read
 	tracked      []string // with seedsFailure, as far as they are known
+
+	built buildOutput // of a writable folder in a checkout
 }
 
 // bindUse is one bind of a path.

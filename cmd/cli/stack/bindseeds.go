@@ -97,6 +97,7 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 		return
 	}
 
+	s.bound[b.Source].built = s.findBuildOutput(b.Source, all)
 	tracked := slices.DeleteFunc(slices.Clone(all), s.skipClutter(b.Source))
 	if !slices.ContainsFunc(tracked, func(name string) bool { return !isPlaceholder(name) }) {
 		const why = `it has no :ro, and git tracks no files in it. If it has source code, run "git add" before its first deploy`

@@ -11,6 +11,10 @@ type LocalFiles struct {
 	Source string
 	// Samples are the newest file and the oldest.
 	Samples []FileSample
+	// Built are samples of a folder such as dist, which stays behind although the bind gets the files that git tracks.
+	Built []FileSample `json:",omitempty"`
+	// BuiltFolder is that folder's name below the bound one.
+	BuiltFolder string `json:",omitempty"`
 	// LacksReadOnly says that only a missing :ro keeps the files from being uploaded.
 	LacksReadOnly bool `json:",omitempty"`
 	// SeedsFailed says that the files which git tracks there are past the limits for seeds, or cannot be read. There may be no Samples

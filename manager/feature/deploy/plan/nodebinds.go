@@ -33,10 +33,13 @@ func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 	isUnfilled := p.isUnfilled(b)
 	p.recordUnfilled(b, isNew || gainsReadOnly)
 
+	// A client sends samples of a folder for data only if it has the output of a build, such as ./dist beside its .gitkeep.
+	isData := outcome == project.BindData && !(hasLocal && p.isGated())
+
 	isAsked := false
 	switch {
-	case outcome == project.BindLeftToNode, outcome == project.BindData && taken:
-	case outcome == project.BindData:
+	case outcome == project.BindLeftToNode, isData && taken:
+	case isData:
 		p.NoticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
 		p.warnOfUntracked(b)
 	case p.isDatabaseDirectory(b), p.getsSeedsFromAbove(b):
@@ -98,6 +101,18 @@ func (p *planner) checkHiddenFiles(b project.Bind, local project.LocalFiles, tak
 	p.view(func(tx store.ReadTx) { taken = taken && boundBefore(tx, b.Source) })
 
 	p.askNodes(review.MissingFiles(b, local, taken))
+}
+
+// checkBuildOutput is for a folder that gets the files which git tracks, and so none of its dist.
+func (p *planner) checkBuildOutput(b project.Bind, former mount.Mount) {
+	local, _ := p.localFiles(b)
+	if len(local.Built) == 0 || !p.isGated() || !ledger.IsPath(b.Source) {
+		return
+	}
+
+	if !p.hadBind(b, former) && !p.hasReportedData(b) {
+		p.askNodes(review.MissingBuild(b, local))
+	}
 }
 
 // checkChangedSource leaves written data to the gate's rule on replaced storage.

@@ -106,6 +106,7 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 		p.checkHiddenFiles(b, local, false)
 	case !p.checkStaleSeeds(b):
 		p.describeSeeds(b, names)
+		p.checkBuildOutput(b, former)
 	}
 	return nil
 }

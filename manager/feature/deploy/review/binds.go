@@ -54,6 +54,26 @@ func hiddenFilesRisk(b project.Bind, local project.LocalFiles, nodes string) pro
 	return project.Risk{Name: b.Path, Cause: cause, Fix: fix}
 }
 
+// MissingBuild is MissingFiles for the output of a build in a folder whose tracked files arrive.
+func MissingBuild(b project.Bind, local project.LocalFiles) *PathCheck {
+	built := project.Bind{Path: strings.TrimSuffix(b.Path, "/") + "/" + local.BuiltFolder}
+	return &PathCheck{
+		code:       project.RiskMissingFiles,
+		Source:     b.Source,
+		needsProof: true,
+		IsAtRisk: func(node NodePaths) (bool, error) {
+			there, err := node.Inspect(b.Source, local.Built)
+			return !there.GetHasSamples(), err
+		},
+		risk: func(nodes string) project.Risk {
+			cause := fmt.Sprintf("%s is not uploaded, since git does not track it, so tasks on %s would not see its files, such as %s",
+				printable.Line(built.Path), nodes, printable.Line(local.Built[0].Name))
+			fix := "Unless tasks build it themselves, give it a bind of its own with :ro, and set " + BindSetting(built, project.BindFiles)
+			return project.Risk{Name: b.Path, Cause: cause, Fix: fix}
+		},
+	}
+}
+
 // ChangedSource refuses to exchange a path of the nodes that has files for one without.
 func ChangedSource(b project.Bind, former mount.Mount) *PathCheck {
 	return &PathCheck{
