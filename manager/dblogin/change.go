@@ -73,7 +73,7 @@ func ChangesOfDeploy(before, planned Stack) (changes []Change) {
 		}
 
 		for _, change := range compare(catalog, spec, product.Login, withFiles(before.View, spec), withFiles(planned.View, next)) {
-			if svc := planned.View.ServiceByName(next.Name); svc != nil && plannedCatalog.Replacement(change.files, svc, nil) != "" {
+			if svc := planned.View.ServiceByName(next.Name); svc != nil && plannedCatalog.Loses(svc, change.files, catalog.FootprintOf(spec, "")) {
 				continue // The image sets up the new storage with the new login.
 			}
 			if svc := before.View.ServiceByName(name); svc != nil {

@@ -65,6 +65,12 @@ func (c *Catalog) Losses(before Footprint, svc *store.Service, image NextImage) 
 	return append(losses, c.coveredPaths(before, svc.Spec)...)
 }
 
+// Loses reports whether a service would start without some data of its footprint, as far as its spec tells.
+func (c *Catalog) Loses(svc *store.Service, data Written, before Footprint) bool {
+	before.Written = []Written{data}
+	return slices.ContainsFunc(c.Losses(before, svc, NextImage{}), func(loss Loss) bool { return loss.Kind != Covered })
+}
+
 // nextAreas returns the mounts of a spec, and the volumes of its image. If those are not known, they count as unchanged.
 func (c *Catalog) nextAreas(before Footprint, spec *swarm.ServiceSpec, imageVolumes []string) []area {
 	targets := slices.Clone(imageVolumes)

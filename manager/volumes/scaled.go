@@ -102,7 +102,7 @@ func (f Footprint) SplitBy(next *swarm.ServiceSpec) (split []Written) {
 // be the app's code, as when WordPress copies itself to /var/www/html and has a named wp-content there.
 func sharesDataWithin(spec *swarm.ServiceSpec, target string) bool {
 	for _, m := range containerOf(spec).Mounts {
-		isShared := volume.WritesLastingData(m) && !IsDispensable(spec, volume.StorageOf(m), m.Target)
+		isShared := isSharedAndWritable(m) && !IsDispensable(spec, volume.StorageOf(m), m.Target)
 		if isShared && project.Within(path.Clean(m.Target), target) {
 			return true
 		}

@@ -7,7 +7,7 @@ import (
 	"skein/test/lib/unpacked"
 )
 
-const queueStack = `name: shop
+const loneRedisStack = `name: shop
 x-on-worker: &on-worker {placement: {constraints: [node.role==worker]}, update_config: {monitor: 1s}}
 services:
   seven: {image: "redis:7", deploy: *on-worker}
@@ -26,7 +26,7 @@ func TestAnEvacuationCarriesTheKeysOfRedis(t *testing.T) {
 			"-c", `ENTRYPOINT ["docker-entrypoint.sh"]`, "-c", `CMD ["redis-server"]`, filepath.Join(dir, "image.tar"), tag)
 	}
 
-	s.writeFiles(s.dir, map[string]string{"compose.yaml": queueStack})
+	s.writeFiles(s.dir, map[string]string{"compose.yaml": loneRedisStack})
 	s.do(manager, "", "node", "update", "--availability", "pause", s.hostname(2))
 	s.do(manager, "succeeded", "deploy", "--yes")
 	s.do(manager, "", "node", "update", "--availability", "active", s.hostname(2))

@@ -49,7 +49,7 @@ var (
 
 // isDataMount leaves out a configuration that was bound without :ro.
 func isDataMount(m mount.Mount) bool {
-	return keepsWrites(m) && !isConfigFile(m.Target) && !strings.HasPrefix(path.Clean(m.Target), "/etc/")
+	return MayKeepWrites(m) && !isConfigFile(m.Target) && !strings.HasPrefix(path.Clean(m.Target), "/etc/")
 }
 
 // followsPrimary reads the options of a Redis, also in a script or a variable such as REDIS_EXTRA_FLAGS, and Bitnami's variable.
