@@ -35,7 +35,9 @@ func TestWhichBackupSettingsAreRefused(t *testing.T) {
 		{name: "a retention that was short before", before: file(short), after: file(short, replicas(0))},
 		{name: "a path outside the project", before: file(usual), after: file(usual, storedIn("/srv/up:/up")), want: "/srv/up"},
 		{name: "the same without backups", before: file(nil), after: file(nil, storedIn("/srv/up:/up"))},
-		{name: "backups begin beside such a path", before: file(nil, storedIn("/srv/up:/up")), after: file(usual, storedIn("/srv/up:/up"))},
+		{name: "backups begin beside such a path", before: file(nil, storedIn("/srv/up:/up")), after: file(usual, storedIn("/srv/up:/up")), want: "/srv/up"},
+		{name: "backups begin beside a share whose backups are off", before: file(nil, storedIn("nas:/up:nfs=/x")), after: file(usual, storedIn("nas:/up:nfs=/x"), off)},
+		{name: "such a path was allowed before", before: file(usual, storedIn("/srv/up:/up")), after: file(short, storedIn("/srv/up:/up")), want: "shop"},
 		{name: "a path that is only read", before: file(usual), after: file(usual, storedIn("/srv/up:/up:ro"))},
 		{name: "logs and sockets", before: file(usual), after: file(usual, storedIn("/srv/logs:/l", "/var/run/a.sock:/a.sock"))},
 		{name: "a project folder", before: file(usual), after: inProject("/app/up")},
@@ -45,7 +47,7 @@ func TestWhichBackupSettingsAreRefused(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
-				c.deployAllowing(test.before, project.Succeeded, "typo", "shop")
+				c.deployAllowing(test.before, project.Succeeded, "typo", "shop", "/srv/up")
 				plan := c.planReviewed(test.after, project.Review{SingleFiles: []string{"./app.db"}})
 				if got := atStake(plan); got != test.want {
 					t.Errorf("at stake: %q, want %q: %v", got, test.want, plan.Refusal())

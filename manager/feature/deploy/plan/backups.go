@@ -61,6 +61,7 @@ func (p *planner) planStackBackups(tx store.ReadTx) ([]*api.Change, error) {
 		write = backups.StackDefaults.Delete(p.Stack)
 	case have == nil:
 		shown.Action = project.Create
+		p.facts.BeginsBackups = true
 	}
 	if maps.Equal(have, want) {
 		return nil, nil

@@ -19,7 +19,12 @@ func (c *Change) uncoveredDataRisks() (risks []project.Risk) {
 	}
 
 	catalog := volumes.Open(c.Cluster, nil)
-	before := c.uncoveredData(catalog, c.Former)
+
+	// Most people add "backup" to a stack that runs already. Nobody has been asked about its data then.
+	var before map[string]string
+	if !c.BeginsBackups {
+		before = c.uncoveredData(catalog, c.Former)
+	}
 
 	for name, fix := range c.uncoveredData(catalog, c.Target) {
 		if before[name] == "" {

@@ -123,7 +123,7 @@ var Rules = []Rule{
 	},
 	{
 		Code: project.RiskUncoveredData, For: withFiles, Check: (*Change).uncoveredDataRisks,
-		Refuses: "adds data that the file's `backup` [cannot cover](backups.md#limits)",
+		Refuses: "adds data that the file's `backup` [cannot cover](backups.md#limits), or adds `backup` to a stack with such data",
 		Name:    "the volume or path",
 		Unless:  "the volume has `backup: off`",
 	},
