@@ -4255,6 +4255,13 @@ components:
         Supply:
           $ref: '#/components/schemas/project.Supply'
           description: Supply is nil from a client that does not say where its values come from.
+        WithoutPullPolicy:
+          description: 'WithoutPullPolicy names the services that get another image, although their files neither build it nor have a pull_policy. It is empty where that key would not count: with Docker''s reader, and with --resolve-image.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         WritesRestartAlways:
           description: 'WritesRestartAlways says that some service has "restart: always" or "unless-stopped". New services without that key may then end.'
           type: boolean

@@ -10,3 +10,8 @@ import (
 func IsBuild(tx store.ReadTx, digest string) bool {
 	return slices.ContainsFunc(tx.ImageNames(), func(name *store.ImageName) bool { return name.Digest == digest && name.How == howBuild })
 }
+
+// IsOwn reports whether a digest has a name in the cluster, because somebody has built, promoted, loaded or tagged it there.
+func IsOwn(tx store.ReadTx, digest string) bool {
+	return slices.ContainsFunc(tx.ImageNames(), func(name *store.ImageName) bool { return name.Digest == digest })
+}

@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,6 +106,39 @@ func TestDatabasesKeepTheirImage(t *testing.T) {
 				t.Errorf("the service gets %s", image)
 			}
 			contains(t, said.String(), "!moved")
+		})
+	}
+}
+
+func TestWhichServicesAreWithoutPullPolicy(t *testing.T) {
+	for _, test := range []struct {
+		name, image, keys, sibling string
+		flag, isNamed              bool
+	}{
+		{name: "no policy", image: "wiki:latest", isNamed: true},
+		{name: "always", image: "wiki:latest", keys: "pull_policy: always"},
+		{name: "missing", image: "wiki:latest", keys: "pull_policy: missing"},
+		{name: "a known database", image: "postgres:latest"},
+		{name: "--resolve-image", image: "wiki:latest", flag: true},
+		{name: "the project's image, from CI", image: "wiki:latest", keys: "build: ."},
+		{name: "a worker with that image", image: "wiki:latest", sibling: "web: {image: wiki, build: .}"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inDir(t, "Dockerfile", "FROM os", "a.yml", fmt.Sprintf("services: {app: {image: %q, %s}, %s}", test.image, test.keys, test.sibling))
+			var have swarm.Service
+			have.Spec.Name = "compose_app"
+			have.Spec.Labels = map[string]string{convert.LabelNamespace: "compose", convert.LabelImage: test.image, readerLabel: readerCompose}
+			have.Spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: test.image + "@sha256:" + strings.Repeat("a", 64)}
+			cluster := testCluster()
+			cluster.APIClient = &movedTags{}
+			cluster.services = append(cluster.services, have)
+
+			d, _, _ := prepared(t, cluster, Options{ResolveImage: "always", ResolveImageGiven: test.flag})
+			names := d.withoutPullPolicy(must(d.Project(t.Context())))
+
+			if slices.Contains(names, "compose_app") != test.isNamed {
+				t.Errorf("got %q", names)
+			}
 		})
 	}
 }

@@ -131,6 +131,7 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 	review.Supply = d.supply
 	review.CheckoutCommit = d.checkoutCommit
 	review.LocalFiles = d.stack.localFiles
+	review.WithoutPullPolicy = d.withoutPullPolicy(p)
 	review.WritesRestartAlways = d.stack.writesRestartAlways
 	review.PublicOnPurpose = d.stack.publicOnPurpose
 	deployed := d.Before()

@@ -58,6 +58,7 @@ type Stack struct {
 	unpaced   []string          // services that may start first, and for which the files name neither parallelism nor delay
 	unordered []string          // start-first services for which the files name no order
 	pullOnce  []string          // services whose pull_policy keeps the deployed image
+	pullUnset []string          // services that follow the tag of somebody else's image only because they have no pull_policy
 
 	withUpdateConfig, withRollbackConfig []string // services for which the files have that key
 

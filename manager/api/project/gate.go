@@ -56,6 +56,9 @@ type Review struct {
 	NewEnvFiles NewEnvFiles `json:",omitzero"`
 	// CheckoutCommit is the ID of the commit that a promotion has its files from. Its Source has the commit of the images.
 	CheckoutCommit string `json:",omitempty"`
+	// WithoutPullPolicy names the services that get another image, although their files neither build it nor have a pull_policy.
+	// It is empty where that key would not count: with Docker's reader, and with --resolve-image.
+	WithoutPullPolicy []string `json:",omitempty"`
 	// WritesRestartAlways says that some service has "restart: always" or "unless-stopped". New services without that key may then end.
 	WritesRestartAlways bool `json:",omitempty"`
 	// PublicOnPurpose has, by service, the ports of its containers that the files publish on "0.0.0.0" or "[::]". A spec does not tell

@@ -27,6 +27,7 @@ const (
 	RiskShortKeep         RiskCode = "short-keep"
 	RiskUnknownTarget     RiskCode = "unknown-target"
 	RiskUncoveredData     RiskCode = "uncovered-data"
+	RiskMovedTag          RiskCode = "moved-tag"
 	RiskOthersEnvFile     RiskCode = "others-env-file"
 	RiskOthersComposeFile RiskCode = "others-compose-file"
 	RiskSharedCredential  RiskCode = "shared-credential"

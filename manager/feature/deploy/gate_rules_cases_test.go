@@ -146,6 +146,17 @@ var casesOfRules = map[project.RiskCode]func(*cluster) ruleCases{
 		off := with(`"Labels":{"skein.backup.nas.enabled":"off"}`)
 		return ruleCases{atStake: "nas", refused: backedUp("t", "7", share), passes: backedUp("t", "7", share, off)}
 	},
+	project.RiskMovedTag: func(c *cluster) ruleCases {
+		c.deploy(shop(app("web", "wiki:latest@"+digestOfDigit("a"), storedIn("up:/d"))), project.Succeeded)
+		c.claimAll()
+
+		moved := shop(app("web", "wiki:latest@"+digestOfDigit("b"), storedIn("up:/d")))
+		return ruleCases{
+			atStake: "wiki:latest@bbbbbbbbbbbb",
+			refused: planRequest{file: moved, review: project.Review{WithoutPullPolicy: []string{"shop_web"}}},
+			passes:  planRequest{file: moved},
+		}
+	},
 
 	project.RiskOthersEnvFile: func(c *cluster) ruleCases {
 		c.deployAs("live", reading("live", "v1", "shop", ".env"))

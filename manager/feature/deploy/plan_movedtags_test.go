@@ -7,7 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/feature/deploy/plan"
+	"skein/manager/feature/deploy/ledger"
 	"skein/manager/store/storetest"
 )
 
@@ -29,7 +29,7 @@ func TestMovedTags(t *testing.T) {
 		"no volume":                 {mounts(), moved, unchanged, false},
 		"a read-only volume":        {mounts("data:ro"), moved, unchanged, false},
 		"another tag":               {data, "db:2@" + digestOf("b"), unchanged, false},
-		"a digest in the files":     {data, moved, with(`"Labels":{%q:%q}`, plan.LabelImage, moved), false},
+		"a digest in the files":     {data, moved, with(`"Labels":{%q:%q}`, ledger.LabelImage, moved), false},
 		"another reason to restart": {data, moved, with(`"TaskTemplate":{"ContainerSpec":{"Env":["A=b"]}}`), false},
 		"the reader compose":        {data, moved, readAsCompose, false},
 		"a build":                   {data, built, unchanged, false},

@@ -16,11 +16,8 @@ import (
 	"skein/manager/volumes"
 )
 
-// LabelImage holds a service's image as its files spell it.
-const LabelImage = "com.docker.stack.image"
-
-// warnOfMovedTags names the services whose data a moved tag puts at risk, and that the default pull_policy does not cover: Docker's
-// reader does not know that key, and a Redis without a volume counts as a cache.
+// warnOfMovedTags names the services whose data a moved tag puts at risk, and that the gate's rule does not cover: Docker's reader does
+// not know pull_policy, and a Redis without a volume counts as a cache.
 func (p *planner) warnOfMovedTags(context.Context) error {
 	if !p.Intent.BringsFiles() { // Stored specs have their digests already.
 		return nil
@@ -66,16 +63,5 @@ func savesWithoutVolume(catalog *volumes.Catalog, spec *swarm.ServiceSpec) bool 
 
 // restartsOnlyForMovedTag reports whether a service's tasks would stay if the tag of its image still had its former digest.
 func restartsOnlyForMovedTag(before, after *swarm.ServiceSpec) bool {
-	was, now := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
-	if was == nil || now == nil || store.IsJob(after) {
-		return false
-	}
-	oldTag, oldDigest, _ := strings.Cut(was.Image, "@")
-	newTag, newDigest, _ := strings.Cut(now.Image, "@")
-	digestChanges := oldDigest != "" && newDigest != "" && oldDigest != newDigest
-	filesNameDigest := strings.Contains(after.Labels[LabelImage], "@")
-	if oldTag != newTag || !digestChanges || filesNameDigest {
-		return false
-	}
-	return !ledger.ChangesApartFromImage(before, after).ReplacesTasks()
+	return ledger.HasMovedTag(before, after) && !store.IsJob(after) && !ledger.ChangesApartFromImage(before, after).ReplacesTasks()
 }

@@ -128,6 +128,12 @@ var Rules = []Rule{
 		Unless:  "the volume has `backup: off`",
 	},
 	{
+		Code: project.RiskMovedTag, For: withFiles, Check: (*Change).movedTagRisks,
+		Refuses: "follows a [moved tag](compose.md#tags-that-move) without a digit, such as `latest`, for a service with written data",
+		Name:    "`IMAGE@DIGEST`, with 12 digits of the new digest",
+		Unless:  "the service has a `pull_policy`, you pass `--resolve-image`, or the image is the project's or the cluster's own",
+	},
+	{
 		Code: project.RiskOthersEnvFile, For: withFiles, When: BeforePlan, Check: (*Change).envFileRisks,
 		Refuses: "first reads [the env file of another stack](#another-stacks-env-file) of its project",
 		Name:    "the file",
