@@ -125,6 +125,9 @@ func (w *world) runService(name string, words ...string) {
 		case '/':
 			m.Type, f.Kind = mount.TypeBind, string(volume.Bind)
 		}
+		if word == "/shop/init" {
+			m.Target = "/docker-entrypoint-initdb.d"
+		}
 		if project.Within(word, "/shop") {
 			w.commit(volumes.RecordFolder("shop", word))
 		}
