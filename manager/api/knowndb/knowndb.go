@@ -52,6 +52,8 @@ type Product struct {
 	VariablePrefixes []string
 
 	Login Login
+	// Dumps is nil if Skein has no commands that dump the product.
+	Dumps *Dumps
 }
 
 // Layout is what some images of a product have in common.

@@ -12,7 +12,7 @@ const NATS = "NATS"
 // by themselves, such as Cassandra, have none. Brokers are refused those by their Kind.
 var products = []Product{
 	{
-		Name: "PostgreSQL", Kind: Database,
+		Name: "PostgreSQL", Kind: Database, Dumps: postgresDumps,
 		Layouts: []Layout{
 			{
 				Repositories: []string{"postgres", "postgis", "pgvector", "timescaledb"},
@@ -49,7 +49,7 @@ var products = []Product{
 		},
 	},
 	{
-		Name: "MySQL", Kind: Database,
+		Name: "MySQL", Kind: Database, Dumps: mysqlDumps,
 		Layouts: []Layout{
 			{Repositories: []string{"mysql", "mariadb"}, Directory: "/var/lib/mysql"},
 			{Repositories: bitnami("mysql"), Directory: "/bitnami/mysql/data"},
@@ -82,7 +82,7 @@ var products = []Product{
 		Login:            Login{RootPassword: Setting{Variables: []string{"MSSQL_SA_PASSWORD", "SA_PASSWORD"}}},
 	},
 	{
-		Name: "MongoDB", Kind: Database,
+		Name: "MongoDB", Kind: Database, Dumps: mongoDumps,
 		Layouts: []Layout{
 			{Repositories: []string{"mongo"}, Directory: "/data/db"},
 			{
