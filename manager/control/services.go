@@ -60,6 +60,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := resolveNetworks(tx, spec); err != nil {
 			return err
 		}
+		if err := check.NewDumps(ctx, tx, spec, nil); err != nil {
+			return err
+		}
 		if warnings, err = images.Admit(tx, spec, nil, r.CheckedImage); err != nil {
 			return err
 		}
@@ -187,6 +190,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		var put *api.Change
 		if r.Rollback == "" {
 			if err := check.NewRoutes(ctx, spec.Labels, old.Spec.Labels); err != nil {
+				return err
+			}
+			if err := check.NewDumps(ctx, tx, spec, old.Spec); err != nil {
 				return err
 			}
 			if warnings, err = images.Admit(tx, spec, old.Spec, r.CheckedImage); err != nil {

@@ -20,7 +20,7 @@ const dumpedStack = `x-app: &app
 services:
   db:
     <<: *app
-    environment: {POSTGRES_USER: app, POSTGRES_DB: shop, PGHOST: /tmp}
+    environment: {POSTGRES_USER: app, POSTGRES_DB: shop, PGHOST: /tmp, PGDATA: /data/pg}
     command:
       - sh
       - -ec
@@ -52,9 +52,10 @@ volumes:
       backup:
         to: nas
         schedule: "off"
-%s`
+        dump: true
+`
 
-// TestDumps restores a dump with the commands of the guide, in place and into another stack, on one machine.
+// TestDumps restores a dump with Skein's own commands, in place and into another stack, on one machine.
 func TestDumps(t *testing.T) {
 	lab.NeedRoot(t)
 	t.Parallel()
@@ -64,11 +65,8 @@ func TestDumps(t *testing.T) {
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
 	s.Lab = lab.New(t, "dp", 1, 0)
 	s.Setenv("RESTIC_PASSWORD", "open sesame")
-	guide, err := os.ReadFile("../../docs/guides/backups.md")
-	s.must(err)
-	commands := regexp.MustCompile("(?m)^ +dump: [^`]+").Find(guide)
 	deploy := func(stack, column string) {
-		s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, dumpedStack, column, commands), 0o600))
+		s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, dumpedStack, column), 0o600))
 		s.do(manager, "succeeded", "deploy", "--yes", stack)
 	}
 	sql := func(stack, query, want string) {

@@ -7,8 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -57,7 +55,9 @@ volumes:
       standby: {every: 5s, failover: 1m, freeze: 30s}
       backup:
         to: nas
-%s`
+        dump: [pg_dump, -U, postgres, --format=custom]
+        load: [pg_restore, -U, postgres, --exit-on-error, --dbname=postgres]
+`
 
 // TestStopAndStart stops an app twice: through a reboot and prunes, and through restores and a drain.
 func TestStopAndStart(t *testing.T) {
@@ -121,11 +121,7 @@ func (s *site) deployParkedStack() {
 	s.importBusybox("plain:1")
 	s.backUpToDirectory()
 
-	guide, err := os.ReadFile("../../docs/guides/backups.md")
-	s.must(err)
-	dumpAndLoad := regexp.MustCompile("(?m)^ +dump: [^`]+").Find(guide)
-
-	s.writeFiles(s.dir, map[string]string{"compose.yaml": fmt.Sprintf(parkedStack, dumpAndLoad)})
+	s.writeFiles(s.dir, map[string]string{"compose.yaml": parkedStack})
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 }
 

@@ -27,12 +27,15 @@ import (
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/from-compose", "start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", balancersPage, "guides/previews", severalAppsPage, "guides/standby", "guides/volumes", "guides/zones", databasesPage, uploadsPage, compromisePage}
+var slow = []string{"start/from-compose", "start/from-docker", "start/one-machine", backupsPage, "guides/canary", "guides/cluster-volumes", balancersPage, "guides/previews", severalAppsPage, "guides/standby", "guides/volumes", "guides/zones", databasesPage, uploadsPage, compromisePage}
 
 func isSlow(name string) bool { return isRecipe(name) || slices.Contains(slow, name) }
 
 // databasesPage needs images that only "test/run -long" makes, and restarts its cluster several times.
 const databasesPage = "guides/replicated-databases"
+
+// backupsPage restores a database a dozen times, loses its cluster, and upgrades the database.
+const backupsPage = "guides/backups"
 
 // balancersPage runs HAProxy and keepalived.
 const balancersPage = "guides/high-availability"
@@ -148,7 +151,7 @@ func runApart(t *testing.T, name, tools string) {
 		}
 		limit *= 3
 	}
-	if name == uploadsPage || name == compromisePage || name == severalAppsPage || isRecipe(name) {
+	if name == backupsPage || name == uploadsPage || name == compromisePage || name == severalAppsPage || isRecipe(name) {
 		limit *= 3
 	}
 	path := tools + ":" + os.Getenv("PATH")

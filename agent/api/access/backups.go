@@ -74,12 +74,19 @@ func (q *request) checkBackups(change protection.Change, decision protection.Dec
 	if err != nil {
 		return err
 	}
-	before := backupPolicies(slices.Concat(change.Before, replaced))
+	before, err := q.policiesInForce(slices.Concat(change.Before, replaced))
+	if err != nil {
+		return err
+	}
 	remaining := slices.Clone(change.Untouched)
 	for _, spec := range change.After {
 		remaining = append(remaining, decision.ApplyTo(spec))
 	}
-	if err := q.needBackupGrants(before, backupPolicies(remaining)); err != nil {
+	after, err := q.policiesInForce(remaining)
+	if err != nil {
+		return err
+	}
+	if err := q.needBackupGrants(before, after); err != nil {
 		return err
 	}
 	q.backupsChecked = true

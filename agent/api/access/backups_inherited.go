@@ -63,7 +63,9 @@ func (q *request) replacedSettings(change protection.Change) (standIns []*swarm.
 			if !isLeft {
 				inForce = stored.Backup
 			}
-			standIns = append(standIns, standInFor(name, spec.Name, inForce))
+			standIn := standInFor(name, spec.Name, inForce)
+			standIn.Labels[api.StackLabel] = stack // Left settings inherit too.
+			standIns = append(standIns, standIn)
 		}
 	}
 	return standIns, nil

@@ -21,6 +21,7 @@ volumes:
 	}{
 		"its writer":         {pg + "backup: {to: t, keep: 7}", "db", []string{`"skein.backup.new_pg.to":"t"`, `"skein.backup.new_pg.keep":"7"`}},
 		"a command":          {pg + "backup: {to: t, dump: [pg_dump, -Z, 0]}", "db", []string{`dump":"[\"pg_dump\",\"-Z\",\"0\"]"`}},
+		"Skein's commands":   {pg + "backup: {dump: true}", "db", []string{`"skein.backup.new_pg.dump":"true"`, "!new_pg.to"}},
 		"a named service":    {both + "backup: {to: t, dump: x, service: web}", "web", []string{"skein.backup.new_both.dump", "!.service"}},
 		"which service":      {both + "backup: {to: t, dump: x}", "", []string{"refused: a.yml:10: ", "db or web"}},
 		"another's service":  {pg + "backup: {to: t, service: web}", "", []string{"refused: a.yml:10: volumes.pg.x-skein.backup.service"}},

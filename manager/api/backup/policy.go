@@ -7,6 +7,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 	"skein/runtime/errkind"
@@ -100,7 +101,7 @@ func CheckTargetName(name string) error {
 	return nil
 }
 
-// Policies reads the labels of a service, by volume.
+// Policies reads the labels of a service, by volume. Settings.Inheriting and Settings.PolicyIn complete those that have "dump".
 func Policies(labels map[string]string) (list []Policy, _ error) {
 	names, err := volume.WithPolicy(labels, Label)
 	for _, name := range names {
@@ -114,12 +115,17 @@ func Policies(labels map[string]string) (list []Policy, _ error) {
 }
 
 func (p Policy) check(labels map[string]string) (err error) {
+	dump := labels[setting.BackupDump.Label(p.Volume)]
+	mayInheritTarget := p.Dump != nil && labels[api.StackLabel] != ""
+
 	switch {
-	case p.To == "":
+	case setting.IsOff(dump):
+		return setting.Errorf(Label+"."+p.Volume, `"dump" takes true or a command: to get snapshots, take it out`)
+	case p.To == "" && !mayInheritTarget:
 		return setting.Errorf(Label+"."+p.Volume, `it names no target: add "to" with one of skein backup target ls`)
 	case p.Load != nil && p.Dump == nil:
 		return setting.Errorf(Label+"."+p.Volume, `"load" reads a dump, and none is made: add "dump", or take "load" out`)
-	case p.Dump != nil && p.Load == nil && p.Check != nil:
+	case p.Dump != nil && p.Load == nil && p.Check != nil && !setting.IsOn(dump):
 		return setting.Errorf(Label+"."+p.Volume, `a dump is not started without "load", so "check" would never run: add "load", or take "check" out`)
 	}
 	if p.Schedule != Off {

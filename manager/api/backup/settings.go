@@ -11,6 +11,9 @@ import (
 // Settings has the values below a key "backup" of a Compose file, by their keys. It is a stored format.
 type Settings map[string]string
 
+// anyVolume stands for the name of a volume in the settings of a stack.
+const anyVolume = "*"
+
 // SettingsOff returns what "backup: off" stands for.
 func SettingsOff() Settings { return Settings{volume.KeyEnabled: Off} }
 
@@ -66,7 +69,6 @@ func (s Settings) ForStack() (Settings, error) {
 		return nil, err
 	}
 	// The rules between the keys are those of any volume.
-	const anyVolume = "*"
 	labels = s.Labels(anyVolume)
 	setting.Normalize(setting.Service, labels)
 	if err := policyOf(labels, anyVolume).check(labels); err != nil {

@@ -78,6 +78,8 @@ func TestDeploy(t *testing.T) {
 func TestRollBack(t *testing.T) {
 	const stays, failoverOff = "keeps the current settings", "automatic failover of volume pg is off"
 	for _, r := range []row{
+		{name: "a dump that has the stack's keep", before: "db backup.dump=true", after: "db backup.to=t backup.keep=60d", want: "db backup.dump=true", warning: "never lowers"},
+		{name: "a dump that had the stack's keep", before: "db backup.to=t backup.keep=7d", after: "db backup.dump=true", want: "db backup.to=t backup.keep=7d", warning: "never lowers"},
 		{name: "nothing has changed", before: "db backup.to=t standby.failover=30s", after: "db backup.to=t standby.failover=30s", want: "db backup.to=t standby.failover=30s"},
 		{name: "to before the policy", before: "db backup.to=t", after: "db", want: "db backup.to=t", warning: stays},
 		{name: "to a revision with off", before: "db backup.to=t", after: "db backup.enabled=off", want: "db backup.to=t", warning: stays},

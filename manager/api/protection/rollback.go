@@ -125,6 +125,10 @@ func raiseBackups(kept, earlier policy) {
 
 // lengthenKeep takes the retention of another policy if that is longer. An age and a number do not compare, so then nothing changes.
 func lengthenKeep(kept, other policy) {
+	if kept.inheritsKeep() || other.inheritsKeep() {
+		return
+	}
+
 	have, offered := kept.keep(), other.keep()
 	longerAge := have.Age > 0 && offered.Age > have.Age
 	largerCount := have.Count > 0 && offered.Count > have.Count
@@ -132,6 +136,9 @@ func lengthenKeep(kept, other policy) {
 		kept.take(keyKeep, other)
 	}
 }
+
+// inheritsKeep reports whether the retention may be that of the stack, which can be longer or shorter than any other.
+func (p policy) inheritsKeep() bool { return p[backup.KeyDump] != "" && p[keyKeep] == "" }
 
 func (p policy) keep() backup.Keep {
 	keep, _ := backup.ParseKeep(cmp.Or(p[keyKeep], backup.DefaultKeep)) // It was checked when it was set.

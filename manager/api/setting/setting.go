@@ -89,6 +89,8 @@ type Setting struct {
 	Owner Owner
 	// NeedsGrant marks a setting that reaches beyond its own stack. A deployer may only set it with a grant.
 	NeedsGrant bool
+	// MayInherit marks a setting whose absent label can stand for the value of the stack, in place of Default.
+	MayInherit bool
 	// Secret keeps the value out of messages.
 	Secret bool
 

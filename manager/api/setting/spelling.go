@@ -71,5 +71,8 @@ func onOrOff(text string) string {
 	return text
 }
 
+// IsOn reports whether a text is one of the spellings of on.
+func IsOn(text string) bool { return onOrOff(text) == on }
+
 // IsOff reports whether a text is one of the spellings of off.
 func IsOff(text string) bool { return onOrOff(text) == off }

@@ -210,7 +210,7 @@ var backups = &Section{Title: "Backups", Page: "reference/backups.md#settings-of
 var (
 	BackupTo = add(backups, "VOLUME.to", name(letterOrDigit, 63), Setting{
 		Title: "backup target", NeedsGrant: true,
-		Help: "One of `skein backup target ls`. Required."})
+		Help: "One of `skein backup target ls`. Required, unless a volume with `dump` has it from its stack."})
 	BackupSchedule = add(backups, "VOLUME.schedule", cronSchedule().orOff(off), Setting{
 		Title: "backup schedule", Default: "@daily", NeedsGrant: true,
 		Help: "When the volume is backed up."})
@@ -223,9 +223,9 @@ var (
 	BackupFreeze = add(backups, "VOLUME.freeze", duration(aboveZero, noLimit), Setting{
 		Title: "longest pause for a backup", Default: "2s", NeedsGrant: true,
 		Help: "How long the app may be paused for a snapshot."})
-	BackupDump = add(backups, "VOLUME.dump", command(), Setting{
+	BackupDump = add(backups, "VOLUME.dump", commandOrTrue(), Setting{
 		Title: "dump command", NeedsGrant: true,
-		Help: "Its output is saved in place of a snapshot. It runs in the service's container."})
+		Help: "Its output is saved in place of a snapshot. It runs in the service's container. `true` takes Skein's own commands."})
 	BackupLoad = add(backups, "VOLUME.load", command(), Setting{
 		Title: "load command", NeedsGrant: true,
 		Help: "Reads a dump from standard input, to restore or verify it. It runs in a copy of the service that has started on empty volumes."})

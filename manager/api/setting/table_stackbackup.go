@@ -20,6 +20,8 @@ var (
 
 // forWholeStack declares a backup setting of a volume for the top of a file too.
 func forWholeStack[T any](ofVolume Of[T]) Of[T] {
+	ofVolume.MayInherit = true
+
 	key := strings.TrimPrefix(backups.Group, Prefix) + ofVolume.after
 	return add(stackBackups, key, valueType[T]{Form: ofVolume.Form, parse: ofVolume.parse}, Setting{
 		Title: ofVolume.Title, Help: ofVolume.Help, Default: ofVolume.Default, Aliases: ofVolume.Aliases, NeedsGrant: ofVolume.NeedsGrant})

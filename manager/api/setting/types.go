@@ -306,6 +306,14 @@ func command() valueType[[]string] {
 	}}
 }
 
+// commandOrTrue leaves it to its feature to tell the word from a command.
+func commandOrTrue() valueType[[]string] {
+	t := command()
+	t.Want = "true, or " + t.Want
+	t.Words = []string{on}
+	return t
+}
+
 // A schedule and its time zone are checked together, by Times.
 func cronSchedule() valueType[string] {
 	t := text("five fields as in a crontab, a word such as @daily, or @every DURATION")

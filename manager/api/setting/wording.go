@@ -19,6 +19,8 @@ func (m Match) Subject() string {
 // Show returns a value as a plan prints it. An empty one stands for a label that is absent.
 func (s *Setting) Show(value string) string {
 	switch {
+	case value == "" && s.MayInherit:
+		return "(not set)"
 	case value == "" && s.Default != "":
 		return s.Default + " (default)"
 	case value == "":

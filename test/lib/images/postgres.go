@@ -52,7 +52,7 @@ add_user() {
 const assemble = beginRoot + `
 server=$(echo "$tree"/usr/lib/postgresql/*)
 copy /usr/bin/flock "$tree/usr/share/postgresql" "$tree/usr/share/zoneinfo/UTC" "$tree/usr/share/zoneinfo/Etc"
-for program in postgres initdb pg_isready psql pg_dump pg_dumpall pg_restore pg_amcheck; do
+for program in postgres initdb pg_isready psql pg_dump pg_dumpall pg_restore pg_amcheck vacuumdb; do
 	copy "$server/bin/$program"
 done
 copy "$server/lib/plpgsql.so" "$server/lib/amcheck.so" "$server/lib/dict_snowball.so"

@@ -1,7 +1,7 @@
 cluster 0
 database
 image app
-echo '  web: {image: app, volumes: ["uploads:/uploads"]}' >>compose.yaml
+echo '  web: {image: app, volumes: ["uploads:/uploads"], x-skein: {routes: [shop.example.com:8080]}}' >>compose.yaml
 echo 'volumes: {pg: {}, uploads: {x-skein: {backup: {to: offsite, schedule: "off"}}}}' >>compose.yaml
 yaml '0 3 ' >>compose.yaml
 @run swarm recovery-key
@@ -50,6 +50,13 @@ prints '^logo$' cat logo.png
 @run --as trial
 said 'as trial'
 prints PG_VERSION skein run --rm -v trial:/trial app ls /trial
+sql 'delete from orders; create table newer as select 7 n'
+@run service create
+@run psql -U postgres --single-transaction
+restored
+prints '^7$' sql 'table newer'
+@run service rm old_db
+@run volume rm old_pg
 sed '/^  web:/,$d' compose.yaml >staging.yaml
 echo 'volumes: {pg: {}}' >>staging.yaml
 mkdir unchanged
@@ -63,6 +70,7 @@ prints 'Keeping volume staging_pg.before' skein stack rm --volumes staging
 
 # The page on recovery has these steps, and test/machines runs them over SSH. Its output of the restore is compared here.
 skein backup run --all
+lost=$(node_id n1)
 dev down
 cluster 0
 skein swarm leave --force
@@ -71,6 +79,7 @@ type_in 'skein backup restore --all'
 shows "$(pages=("$REPOSITORY/docs/operate/recovery.md") && code text 'postgres@sha256')"
 skein backup resume
 restored
+skein node rm --force "$lost" # A new volume would wait for it.
 
 # A directory as the target gives the files that are opened below.
 save_to() {
@@ -83,15 +92,29 @@ skein backup target set --recovery-key ~/recovery.key --node "$(skein info -f '{
 skein backup target set --recovery-key ~/recovery.key repository restic:/mnt/restic
 save_to repository
 save_to folder
-database
-yaml load: | sed 's/to: offsite/to: folder\n        schedule: "off"/' >>compose.yaml
-skein deploy --yes shop --allow shop_web # This file has only the database.
+# shop_file writes the app around the volumes of its standard input.
+shop_file() {
+	database
+	echo '  web: {image: app, volumes: ["uploads:/uploads"], x-skein: {routes: [shop.example.com:8080]}}' >>compose.yaml
+	cat >>compose.yaml
+	echo '  uploads:' >>compose.yaml
+	yaml '0 3 ' >>compose.yaml
+}
+yaml 'dump: true' | shop_file
+skein deploy --yes shop
+prints 'shop_pg +offsite +0 3 ' skein backup status
+skein service update -d --label-add skein.backup.shop_pg.schedule=off --label-add skein.backup.shop_pg.verify=off shop_db
+sql 'create role reader; grant select on orders to reader'
 skein backup run shop_pg
 sql 'drop table orders'
 @run backup verify shop_pg
 said 'has loaded the dump'
 @run backup restore shop_pg
 restored
+prints '^t$' sql "select has_table_privilege('reader', 'orders', 'select')"
+skein backup restore --as from_dump shop_pg
+prints PG_VERSION skein run --rm -v from_dump:/trial app ls /trial
+save_to folder
 
 fill volume-shop_pg@NODE-TIME-CLUSTER.tar.zst.age "$(find /mnt/backup -name 'volume-shop_pg@*.tar.zst.age')"
 fill dump-shop_pg@NODE-TIME-CLUSTER.zst.age "$(find /mnt/backup -name 'dump-shop_pg@*.zst.age')"
@@ -110,5 +133,38 @@ prints shop_db skein swarm restore --check --recovery-key ~/recovery.key /mnt/ba
 restart_manager_and_cut_power n1
 restored
 
-@skip backup run shop_pg # a major upgrade needs two versions of PostgreSQL, and the tests have one
-@skip backup run shop_pg17 # the second half of that upgrade
+# Debian's PostgreSQL stands in for 18 too. Like that image, this one has its files one folder deeper, and refuses the former mount.
+{
+	echo 'if grep -q " /var/lib/postgresql/data " /proc/mounts; then echo "Error: in 18+, mount /var/lib/postgresql" >&2; exit 1; fi'
+	cat ~/start
+} >~/start18
+tar -c -C "$TOOLS/root" . -C ~ start18 | skein import -c 'ENV PATH=/bin:/pg PGDATA=/var/lib/postgresql/18/docker' \
+	-c 'VOLUME /var/lib/postgresql' -c 'STOPSIGNAL INT' -c 'CMD ["sh", "/start18"]' - postgres:18 >/dev/null
+site() { status http://shop.example.com; }
+await 200 site
+sql 'create table last_write as select 18 n'
+@run backup run shop_pg
+prints 503 site
+
+cp compose.yaml ~/former.yaml
+sed -i 's|postgres:17|postgres:18|; s|pg:/var/lib/postgresql/data|pg18:/var/lib/postgresql|; s|^  pg:|  pg18:|' compose.yaml
+sed -i 's|image: app,|& deploy: {replicas: 0},|' compose.yaml
+while read -r line; do prints . grep -F -- "$line" compose.yaml; done < <(yaml pg18)
+refused 'allow shop_pg' skein deploy shop
+@run backup run shop_pg18
+prints 503 site
+restored
+prints '^18$' sql 'table last_write'
+prints '^/var/lib/postgresql/18/docker$' sql 'show data_directory'
+prints '^1$' sql "select count(*) from pg_stats where tablename = 'last_write'"
+
+sed -i 's|replicas: 0|replicas: 1|' compose.yaml
+@run skein deploy shop
+prints 503 site
+@run maintenance=off
+await 200 site
+
+cp ~/former.yaml compose.yaml
+skein deploy shop --allow shop_pg18
+await '^/var/lib/postgresql/data$' sql 'show data_directory'
+restored

@@ -45,7 +45,7 @@ type policies struct {
 	catalog *volumes.Catalog
 	// labelled are the volumes for which a service asks for backups, those of the oldest service first.
 	labelled []mounted
-	own      map[string]backup.Settings      // by volume
+	own      map[string]backup.Settings      // by volume, with what they inherit
 	left     map[string]volumes.LeftSettings // by volume
 }
 
@@ -56,7 +56,7 @@ func readPolicies(tx store.ReadTx) *policies {
 		bySource := backup.SettingsByVolume(svc.Spec.Labels)
 		for _, source := range slices.Sorted(maps.Keys(bySource)) {
 			for _, m := range ps.expand(svc, source) {
-				ps.addOwn(m, bySource[source])
+				ps.addOwn(m, bySource[source].Inheriting(ps.ofStack(m)))
 			}
 		}
 	}
@@ -68,11 +68,11 @@ func readPolicies(tx store.ReadTx) *policies {
 
 // addOwn notes a service's settings. Where services disagree about a volume, the first that asks for backups counts.
 func (ps *policies) addOwn(m mounted, settings backup.Settings) {
-	if earlier := ps.own[m.name]; earlier != nil && !earlier.IsOff() {
+	if earlier := ps.own[m.name]; earlier != nil && !earlier.IsOff() && !earlier.NeedsStackTarget() {
 		return
 	}
 	ps.own[m.name] = settings
-	if !settings.IsOff() {
+	if !settings.IsOff() && !settings.NeedsStackTarget() {
 		ps.labelled = append(ps.labelled, m)
 	}
 }
@@ -81,19 +81,24 @@ func (ps *policies) addOwn(m mounted, settings backup.Settings) {
 // stack's. A policy without a target means no backups.
 func (ps *policies) of(m mounted) (backup.Policy, origin) {
 	if own := ps.own[m.name]; own != nil {
-		return own.Policy(m.name), fromService
+		return own.PolicyIn(m.service.Spec, m.name), fromService
 	}
 	if left, found := ps.left[m.name]; found {
+		left.Backup = left.Backup.Inheriting(ps.ofStack(m))
 		if left.Service != m.service.Name { // Its commands were written for another image.
 			left.Backup = left.Backup.WithoutCommands()
 		}
-		return left.Backup.Policy(m.name), fromRemovedService
+		return left.Backup.PolicyIn(m.service.Spec, m.name), fromRemovedService
 	}
-	ofStack := StackDefaults.Get(ps.tx, m.stack()).Value
+	ofStack := ps.ofStack(m)
 	if ofStack == nil || m.foreign || m.singleFile || ps.isOutsideProject(m) {
 		return backup.DefaultPolicy(m.name), fromNowhere
 	}
 	return ofStack.Policy(m.name), fromStack
+}
+
+func (ps *policies) ofStack(m mounted) backup.Settings {
+	return StackDefaults.Get(ps.tx, m.stack()).Value
 }
 
 func (ps *policies) isOutsideProject(m mounted) bool {

@@ -36,7 +36,33 @@ func (p *planner) planBackups(ctx context.Context) error {
 		p.prepare = append(p.prepare, changes...)
 		return nil
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return p.read(p.checkInheritedTargets)
+}
+
+// checkInheritedTargets refuses a new "dump" that names no target, in a stack that names none either. A file that says "backup: off"
+// passes: staging turns the backups of production's file off in that way.
+func (p *planner) checkInheritedTargets(tx store.ReadTx) error {
+	if p.Intent == project.IntentRollback || p.Backup != nil || backups.StackDefaults.Get(tx, p.Stack).Value != nil {
+		return nil
+	}
+
+	former := map[string]backup.Settings{}
+	for _, spec := range p.before.AllSpecs() {
+		maps.Copy(former, backup.SettingsByVolume(spec.Labels))
+	}
+
+	for _, spec := range p.target.AllSpecs() {
+		for name, settings := range backup.SettingsByVolume(spec.Labels) {
+			if settings.NeedsStackTarget() && !former[name].NeedsStackTarget() {
+				return errkind.Invalid(`the backup setting of volume %.200s names no target, and stack %s has none: `+
+					`add "x-skein: {backup: {to: TARGET}}" at the top of the file`, name, p.Stack)
+			}
+		}
+	}
+	return nil
 }
 
 func (p *planner) planStackBackups(tx store.ReadTx) ([]*api.Change, error) {

@@ -284,7 +284,7 @@ func spellsOutDefault(f project.Field) bool {
 	if !known || match.Secret || f.Old == f.New { // Two hidden values look the same, and may not be.
 		return false
 	}
-	return cmp.Or(f.Old, match.Default) == cmp.Or(f.New, match.Default)
+	return !match.MayInherit && cmp.Or(f.Old, match.Default) == cmp.Or(f.New, match.Default)
 }
 
 func describeField(f project.Field) string {
