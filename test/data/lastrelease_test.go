@@ -61,7 +61,7 @@ func upgradeEachKind(t *testing.T, from release, cluster string) {
 	// New tasks find the data too, and a folder that the last release has made can be protected where it is.
 	s.Setenv("VERSION", "2")
 	s.shell("", `echo 'x-skein: {backup: {to: nas, schedule: "off", freeze: 1m}}' >>compose.yaml`)
-	s.do(manager, "succeeded", "deploy", "--yes", "shop")
+	s.do(manager, "succeeded", "deploy", "--yes", "shop", "--allow", s.srv+"/media")
 	s.wantOwnNames()
 	s.shell("of-folder", `cat "$1/data/value"`, s.projectOn(lastReleaseWorker))
 	folder := filepath.Join(s.dir, "data")
