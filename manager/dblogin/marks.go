@@ -37,20 +37,14 @@ type mark struct {
 	Key     string
 	Digests map[part]string
 
-	// Volume has the files, and Stamps were those of its copies.
+	// Volume has the files.
 	Volume string
-	Stamps []volumes.Stamp `json:",omitempty"`
 }
 
 func (m mark) digest(text string) string {
 	mac := hmac.New(sha256.New, []byte(m.Key))
 	mac.Write([]byte(text))
 	return fmt.Sprintf("%.16x", mac.Sum(nil))
-}
-
-// hasSameFiles is false after a restore or a reset. Storage without stamps does not tell of those.
-func (m mark) hasSameFiles(catalog *volumes.Catalog) bool {
-	return len(m.Stamps) == 0 || catalog.ContinuesAny(m.Volume, m.Stamps)
 }
 
 // Remember notes the changes that were accepted. It belongs into the transaction that stores them.
@@ -81,18 +75,19 @@ func replaceMark(tx store.WriteTx, c Change) mark {
 	next := mark{
 		Service: c.Successor, Predecessor: c.Service, UnwrittenRevision: c.unwrittenRevision,
 		Key: rand.Text(), Digests: map[part]string{},
-		Volume: c.files.Name(), Stamps: c.files.Stamps(),
+		Volume: c.files.Name(),
 	}
 
 	catalog := volumes.Open(tx, nil)
 	for _, doc := range marks.List(tx, marksPrefix(c.stack)) {
 		earlier := doc.Value
+		isOfRemovedService := tx.ServiceByName(earlier.Service) == nil
 		switch {
-		case !earlier.hasSameFiles(catalog):
-			tx.Add(marks.Delete(doc.Name))
-		case earlier.Volume == next.Volume && (earlier.Service == c.Service || tx.ServiceByName(earlier.Service) == nil):
+		case earlier.Volume == next.Volume && (earlier.Service == c.Service || isOfRemovedService):
 			next.Key = earlier.Key
 			next.Digests = earlier.Digests
+			tx.Add(marks.Delete(doc.Name))
+		case isOfRemovedService && len(catalog.Data(earlier.Volume)) == 0:
 			tx.Add(marks.Delete(doc.Name))
 		}
 	}
@@ -102,10 +97,6 @@ func replaceMark(tx store.WriteTx, c Change) mark {
 // findSwaps returns the accepted parts with their values. It reads those from the service's revisions and the stack's deployed specs.
 func (m mark) findSwaps(tx store.ReadTx, deployed []*swarm.ServiceSpec) (swaps []swap) {
 	catalog := volumes.Open(tx, nil)
-	if !m.hasSameFiles(catalog) {
-		return nil
-	}
-
 	svc := cmp.Or(tx.ServiceByName(m.Service), tx.ServiceByName(m.Predecessor))
 	specs := revisionsOf(tx, svc)
 	for _, spec := range deployed {

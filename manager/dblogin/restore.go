@@ -1,15 +1,18 @@
-// This file notices that a restore into another stack's volume gives its database credentials which that stack does not have.
+// This file notices that a restore gives a database credentials which its app does not have.
 
 package dblogin
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/knowndb"
 	"skein/manager/store"
@@ -18,6 +21,26 @@ import (
 // AfterRestore returns what to do now that the target has the data of the source, or nil if nothing.
 func AfterRestore(tx store.ReadTx, source, target *swarm.ServiceSpec, isDump bool) *backup.LoginFix {
 	return compareLogins(withFiles(tx, source), withFiles(tx, target), isDump)
+}
+
+// AfterOwnRestore is AfterRestore for a service's own data of an earlier time. It returns nil if its history does not reach back so far.
+func AfterOwnRestore(tx store.ReadTx, svc *store.Service, savedAt time.Time, isDump bool) *backup.LoginFix {
+	var then *api.Revision
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		if r.Created <= savedAt.UnixNano() {
+			then = r
+		}
+		return then == nil
+	})
+
+	spec := new(swarm.ServiceSpec)
+	if json.Unmarshal(then.GetSpecJson(), spec) != nil || lacksContainer(spec) {
+		return nil
+	}
+
+	earlier := withFiles(tx, spec)
+	earlier.name = fmt.Sprint("its revision ", then.Number)
+	return compareLogins(earlier, withFiles(tx, svc.Spec), isDump)
 }
 
 // differingVariable names a part as the target does, or else as the source does. It returns "" if both have the same value.

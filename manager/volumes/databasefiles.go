@@ -1,15 +1,13 @@
 package volumes
 
 import (
-	"slices"
-
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/knowndb"
 	"skein/manager/api/volume"
 )
 
-// This file says which files remember a database's users, and whether they are still the same files.
+// This file says which files remember a database's users.
 
 // ProductOf returns what a spec runs, by the name of its image or else by the server that nodes have seen in it.
 func (c *Catalog) ProductOf(spec *swarm.ServiceSpec) knowndb.Image {
@@ -43,22 +41,4 @@ func (c *Catalog) DatabaseFiles(spec *swarm.ServiceSpec) (_ Written, found bool)
 		}
 	}
 	return Written{}, false
-}
-
-// Stamps returns those of the data's copies. Data on a file server or in a cluster volume has none.
-func (w Written) Stamps() (stamps []Stamp) {
-	for _, cp := range w.copies {
-		stamps = append(stamps, cp.Stamp)
-	}
-	return stamps
-}
-
-// ContinuesAny reports whether a volume is still the data that had one of some stamps. A restore, a reset and a removal end that.
-func (c *Catalog) ContinuesAny(name string, stamps []Stamp) bool {
-	for _, cp := range c.Data(name) {
-		if slices.ContainsFunc(stamps, cp.Continues) {
-			return true
-		}
-	}
-	return false
 }

@@ -58,7 +58,7 @@ services:
     depends_on: {db: {condition: service_healthy}}
     deploy: {update_config: {monitor: 1s}}
 volumes:
-  pg: {}
+  pg: {x-skein: {backup: {to: nas, schedule: "off", freeze: 1m}}}
 `
 
 func TestPostgreSQLTriesANewPassword(t *testing.T) {
@@ -67,6 +67,9 @@ func TestPostgreSQLTriesANewPassword(t *testing.T) {
 		s.writeFiles(s.dir, map[string]string{"compose.yaml": appOfPostgreSQL, ".env": "DB_PASSWORD=" + password + "\nRELEASE=" + release + "\n"})
 	}
 	webLogsIn := func() { s.until(manager, "42", "exec", "shop_web", "--", "sh", "-c", `psql "$URL" -Atc 'SELECT 6*7'`) }
+
+	s.do(manager, "age1", "swarm", "recovery-key", "recovery.key")
+	s.setTarget("--state-schedule", "off", "--node", s.hostname(manager), "nas", t.TempDir())
 
 	// The image refuses to start without a password. To add one changes no login.
 	write("", "sleep 9999")
@@ -81,10 +84,14 @@ func TestPostgreSQLTriesANewPassword(t *testing.T) {
 	s.fails("the rollback keeps the login that shop_db has accepted", "deploy", "--yes")
 	webLogsIn()
 
+	s.do(manager, "backed up", "backup", "run", "shop_pg")
+
 	rotation := []string{"env", "set", "DB_PASSWORD=third-9Zk"}
 	s.shell("ALTER ROLE", s.stepsOfRefusal("third-9Zk", rotation...)[0])
 	s.do(manager, "succeeded", rotation...)
 	webLogsIn()
+
+	s.do(manager, "differ in POSTGRES_PASSWORD", "backup", "restore", "shop_pg")
 }
 
 // appOfMariaDB has one database with root's two accounts, and one that has only root@localhost.

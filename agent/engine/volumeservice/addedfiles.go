@@ -101,7 +101,8 @@ func skipsOf(r record.Container, scratchNames []string) func(inContainer string,
 		case mountPoints[inContainer]:
 			return true
 		case !isFolder:
-			return slices.Contains(leftoverExtensions, path.Ext(inContainer))
+			isLog := path.Ext(inContainer) == ".log" && len(scratchNames) > 0 // Kafka has its messages in such files.
+			return isLog || slices.Contains(leftoverExtensions, path.Ext(inContainer))
 		case len(scratchNames) == 0:
 			return false
 		}

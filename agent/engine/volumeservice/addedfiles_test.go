@@ -22,6 +22,7 @@ func TestWhatIsNoAddedFile(t *testing.T) {
 		{name: "the cache of Next.js", path: "/app/.next/cache", isFolder: true, skipped: true},
 		{name: "a hidden cache", path: "/home/app/.cache", isFolder: true, skipped: true},
 		{name: "packages", path: "/app/node_modules", isFolder: true, skipped: true},
+		{name: "a log", path: "/app/var/error.log", skipped: true},
 		{name: "a pid file", path: "/app/var/server.pid", skipped: true},
 		{name: "what another mount hides", path: "/html/wp-content", isFolder: true, skipped: true},
 		{name: "sessions, which replicas must share", path: "/app/var/sessions", isFolder: true},

@@ -163,7 +163,7 @@ func (c *cluster) playLogins(place passwordPlace, script string) (said string) {
 			c.must(c.call(updateSecretRoute, "shop_key", rotation.Update{Data: []byte(passwordOf(words[1]))}))
 			time.Sleep(time.Minute)
 		case "reset":
-			c.resetVolume()
+			c.resetDatabase()
 		case "rm":
 			c.must(c.call(removeRoute, "shop", nil))
 		case "rollback":
@@ -205,7 +205,7 @@ func (c *cluster) scaleDatabase(count uint64) {
 	time.Sleep(time.Minute)
 }
 
-func (c *cluster) resetVolume() {
+func (c *cluster) resetDatabase() {
 	c.scaleDatabase(0)
 	c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
 		catalog := volumes.Open(tx, nil)
@@ -249,7 +249,7 @@ func TestNoRollbackUndoesAnAcceptedLogin(t *testing.T) {
 		{name: "only allowed", script: "failing crash two shop_db", want: "a one"},
 		{name: "allowed after an accepted one", script: "alter two; deploy b two; failing crash three shop_db", want: "b two"},
 		{name: "an allowed one is not replaced", script: "alter two; deploy b two; allow c three; deploy d three; rollback", want: "c three"},
-		{name: "a reset ends it", places: []passwordPlace{inFile}, script: "alter two; deploy b two; reset; rollback 1", want: "a one"},
+		{name: "a reset sets it again", places: []passwordPlace{inFile}, script: "alter two; deploy b two; reset; rollback 1", want: "a two"},
 	}
 	for _, test := range tests {
 		places := test.places

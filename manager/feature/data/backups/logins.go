@@ -1,4 +1,4 @@
-// This file notices that a restore into another stack's volume gives its database credentials which that stack does not have.
+// This file notices that a restore gives a database credentials which its app does not have: those of another stack, or earlier ones.
 
 package backups
 
@@ -19,7 +19,7 @@ import (
 // loginFix returns what to do after a plan has replaced the data of one service by that of another. Only admins restore, so it may name both.
 func (r *restoration) loginFix(tx store.ReadTx, plan volume.Plan) *backup.LoginFix {
 	if plan.Source == "" {
-		return nil
+		return r.fixOfEarlierLogin(tx, plan)
 	}
 	source, _ := r.writerOf(tx, plan.Source)
 	target, _ := r.writerOf(tx, r.Into)
@@ -27,6 +27,24 @@ func (r *restoration) loginFix(tx store.ReadTx, plan volume.Plan) *backup.LoginF
 		return nil
 	}
 	return dblogin.AfterRestore(tx, source.Spec, target.Spec, loadsDump(plan))
+}
+
+// fixOfEarlierLogin is loginFix for a service's own backup, which may be from before a rotation.
+func (r *restoration) fixOfEarlierLogin(tx store.ReadTx, plan volume.Plan) *backup.LoginFix {
+	if plan.Point == nil || r.As != "" {
+		return nil
+	}
+
+	for _, name := range plan.Volumes {
+		svc, _ := r.writerOf(tx, name)
+		if svc == nil || isBesideData(svc.Spec.TaskTemplate.ContainerSpec, plan.Volumes) {
+			continue
+		}
+		if fix := dblogin.AfterOwnRestore(tx, svc, plan.Point.Time, loadsDump(plan)); fix != nil {
+			return fix
+		}
+	}
+	return nil
 }
 
 // isBesideData reports whether a database mounts some volumes only for other things than its data, such as dumps.

@@ -24,7 +24,8 @@ import (
 // ExplainKeptDatabase says why a rollback leaves a service as it is.
 func ExplainKeptDatabase(spec *swarm.ServiceSpec) string {
 	image, _, _ := strings.Cut(spec.TaskTemplate.ContainerSpec.Image, "@")
-	return fmt.Sprintf(`%s stays on its new image %.200s, which may have converted its files. To go back all the same, run "skein rollback %[1]s"`, spec.Name, image)
+	return fmt.Sprintf(`%s stays on its new image %.200s, which may have converted its files. `+
+		`If you know that the old image can open them, run "skein rollback %[1]s"`, spec.Name, image)
 }
 
 // keepDatabases gives each point the databases that must not return with it.

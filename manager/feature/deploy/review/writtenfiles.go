@@ -121,7 +121,7 @@ func doubtOf(service string, loss volumes.Loss) doubt {
 		d.risk.Fix = "Mount it at that path again, and check the path for a typo"
 	case volumes.Covered:
 		d.risk.Name = service + ":" + loss.Path
-		d.risk.Fix = fmt.Sprintf(`Save them with "skein cp %s saved", and after the deploy put them back with "skein cp saved/. %[1]s"`, d.risk.Name)
+		d.risk.Fix = fmt.Sprintf(`Save them with "skein cp -a %s saved", and after the deploy put them back with "skein cp -a saved/. %[1]s"`, d.risk.Name)
 	}
 	return d
 }
