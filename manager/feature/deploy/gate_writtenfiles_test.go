@@ -156,7 +156,10 @@ func TestARollbackDoesNotDisarmTheRefusalOfAMajorVersion(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(file("17"), project.Succeeded)
 		c.claimAll(postgresImages["17"].volume)
-		c.deployAllowing(file("18"), project.Succeeded, "pg")
+
+		allowed := reviewOfUpgrade("17", "18")
+		allowed.Allow = []string{"pg"}
+		c.await(ask[project.Deploy](c, post+"apply", "shop?"+allowed.Query(), file("18")), project.Succeeded)
 		c.claimAll(postgresImages["18"].volume)
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", struct{}{}), project.Succeeded)
 		c.claimAll(postgresImages["17"].volume)
