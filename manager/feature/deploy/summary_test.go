@@ -66,7 +66,8 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 			`"Labels":{"skein.routes.0":"a.test/hooks","skein.routes.0.maintenance":"off"}`, `"Labels":{"skein.routes.0":"a.test/hooks"}`,
 			"route a.test/hooks closes during its host's maintenance",
 		},
-		{"", `"Labels":{"skein.backup.pg.schedule":"@daily"}`, "the same settings, written differently"},
+		{"", `"Labels":{"skein.routes.0.retries":"2"}`, "the same settings, written differently"},
+		{"", `"Labels":{"skein.backup.pg.schedule":"@daily"}`, "backup schedule of volume pg: (not set) → @daily"},
 	} {
 		from, to := revisionOf(row.before), revisionOf(row.after)
 		changes := ledger.Compare(from, to)

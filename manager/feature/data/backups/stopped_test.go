@@ -20,7 +20,7 @@ func TestAStoppedStack(t *testing.T) {
 		{"one more snapshot", "10m", "9h =00:05,01:00 ?", "? 4m ? 1m =00:05,01:00,09:15"},
 		{"a snapshot while tasks may still be ending", "59m", "9h =00:05,01:00,02:00", "?"},
 		{"retention pauses", "keep=1 10m", "9h =00:05,01:00", "5m =09:15"},
-		{"dumps pause", "dump=true 1m", "9h ?", "4m ? 2m ?failed"},
+		{"dumps pause", "dump=pg_dumpall 1m", "9h ?", "4m ? 2m ?failed"},
 		{"a failed snapshot is a problem", "10m cut", "9h ?broken", "?broken"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -70,10 +70,10 @@ func TestRunningTheBackupsOfAStoppedStack(t *testing.T) {
 		selection    backup.Selection
 		want         string
 	}{
-		{"a dump with a backup", "10m dump=true", all, "skipped, because stack shop is stopped"},
-		{"a dump that has always failed", "dump=true 10m", all, refused},
-		{"a dump by its name", "10m dump=true", backup.Selection{Volumes: []string{"data"}}, refused},
-		{"a dump by its stack", "10m dump=true", backup.Selection{Stack: "shop"}, refused},
+		{"a dump with a backup", "10m dump=pg_dumpall", all, "skipped, because stack shop is stopped"},
+		{"a dump that has always failed", "dump=pg_dumpall 10m", all, refused},
+		{"a dump by its name", "10m dump=pg_dumpall", backup.Selection{Volumes: []string{"data"}}, refused},
+		{"a dump by its stack", "10m dump=pg_dumpall", backup.Selection{Stack: "shop"}, refused},
 		{"a snapshot", "10m", all, "backed up"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
