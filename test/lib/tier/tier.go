@@ -117,6 +117,7 @@ var Suites = []Suite{
 	{Folder: "test/data", Test: "TestRedisWithoutAVolume", Tier: Release, Needs: "redis 30129a2a"},
 	{Folder: "test/data", Test: "TestMariaDBTriesNewPasswords", Tier: Release, Needs: "mariadb"},
 	{Folder: "test/data", Test: "TestABadReleaseBesideANewDatabase", Tier: Release, Needs: "postgresql mariadb redis"},
+	{Folder: "test/data", Test: "TestAnEvacuationCarriesTheKeysOfRedis", Tier: Release, Needs: "redis"},
 	{Folder: "test/data", Test: "TestSystemPaths", Tier: Release, Needs: "postgresql 30129a2a"},
 	{Folder: "test/data", Test: "TestLostClients", Tier: Release, Needs: "postgresql"},
 	{Folder: "test/data", Test: "TestLostZone", Tier: Release, Needs: "postgresql"},

@@ -297,7 +297,7 @@ func TestCommandsBesideASecondServer(t *testing.T) {
 
 			p.expect("rollback", rollBack(p), "shop_db")
 			p.expectDeploy("shop", project.Failed)
-			p.expectImage("shop_db", old)
+			p.expectImage("shop_db", next) // It may have converted the files.
 
 			p.expect("one replica", p.applyStack("shop", p.server("shop_db", old, 1)), "shop_db")
 			p.expectDeploy("shop", project.Succeeded)

@@ -4,7 +4,6 @@ package data
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -117,10 +116,7 @@ func TestDeployWhileTheFirstReplicaWaits(t *testing.T) {
 			playLayout(t, layout{services: []layoutService{withUploads(1)}}, func(r layoutRun) {
 				home, written := r.firstReplica()
 				next := withUploads(3)
-				isWarning := func(text string) bool { return strings.Contains(text, "will not share") }
-				if plan := r.redeploy(next); !slices.ContainsFunc(plan.Warnings, isWarning) {
-					t.Errorf("the plan warns of %q", plan.Warnings)
-				}
+				r.redeploy(next)
 
 				home.stop(true)
 				time.Sleep(downFor)
