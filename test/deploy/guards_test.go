@@ -102,7 +102,7 @@ volumes: {%[2]s: {}}
 		u.write("compose.yaml", fmt.Sprintf(file, name, volume))
 	}
 	mounted := "skein service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Mounts 0).Source}}' ${NAME}_db"
-	const write = "skein exec ${NAME}_db -- touch /data/row" // The gate lets an empty volume go.
+	const write = "skein exec ${NAME}_db -- /app write /data/row" // The gate lets an empty volume go.
 	useVolume("one")
 	u.run("skein deploy && "+write, 0)
 
