@@ -37,12 +37,12 @@ type cluster struct {
 func newCluster(t *testing.T) cluster {
 	s := storetest.NewCluster(t, nil)
 	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutDependency{PutDependency: &api.DependencyRecord{Id: "id", Name: "pw", Kind: store.KindSecret, Data: []byte("1")}}})
-	return cluster{routes{store: s, kind: store.KindSecret}, t}
+	return cluster{routes{env: feature.Env{Store: s}, kind: store.KindSecret}, t}
 }
 
 // service writes one that uses pw, as control does. more is JSON of its spec.
 func (c cluster) service(name, more string) error {
-	_, err := c.store.Update(c.t.Context(), func(tx store.WriteTx) error {
+	_, err := c.env.Store.Update(c.t.Context(), func(tx store.WriteTx) error {
 		var spec *swarm.ServiceSpec
 		err := json.Unmarshal([]byte(`{`+more+`"TaskTemplate":{"ContainerSpec":{"Secrets":[{"SecretID":"id","SecretName":"pw"}]}}}`), &spec)
 		spec.Name = name
@@ -57,7 +57,7 @@ const rollBack = "POST /skein/secrets/{id}/rollback"
 
 func (c cluster) ask(pattern string, body any) error {
 	text, _ := json.Marshal(body)
-	_, err := New(feature.Env{Store: c.store}, updates.New(c.store, answers.Source{})).Routes[pattern](c.t.Context(), feature.Request{Ref: "pw", Body: text})
+	_, err := New(feature.Env{Store: c.env.Store}, updates.New(c.env.Store, answers.Source{})).Routes[pattern](c.t.Context(), feature.Request{Ref: "pw", Body: text})
 	return err
 }
 
@@ -69,7 +69,7 @@ func (c cluster) put(content string) error {
 func (c cluster) want(want string, errs ...error) {
 	c.t.Helper()
 	var got []string
-	c.store.View(func(tx store.ReadTx) {
+	c.env.Store.View(func(tx store.ReadTx) {
 		for _, svc := range tx.Services() {
 			got = append(got, fmt.Sprintf("%s#%d=%s", svc.Name, svc.Revision, versions.ForNode(tx, store.DependencyIDs(rotation.ForNodes(svc.Spec))[0]).GetData()))
 		}
@@ -115,7 +115,7 @@ func TestVersionsAreBoundedAndGoWithTheSecret(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := c.store.Update(t.Context(), func(tx store.WriteTx) error {
+	_, err := c.env.Store.Update(t.Context(), func(tx store.WriteTx) error {
 		var got []uint64
 		for _, e := range versions.History(tx, "id") {
 			got = append(got, e.Version)
@@ -126,7 +126,7 @@ func TestVersionsAreBoundedAndGoWithTheSecret(t *testing.T) {
 		versions.Forget(tx, tx.Dependency("id"))
 		return nil
 	})
-	c.store.View(func(tx store.ReadTx) {
+	c.env.Store.View(func(tx store.ReadTx) {
 		if left := append(contents.Names(tx, ""), histories.Names(tx, "")...); err != nil || len(left) > 0 {
 			t.Errorf("left: %v, %v", left, err)
 		}
