@@ -25,7 +25,9 @@ var leftoverExtensions = []string{".pid", ".lock", ".pyc"}
 func (vs *Service) addedFiles(ctx context.Context, q *volumepb.AddedFilesQuestion) (examples []string, _ error) {
 	r := vs.containerOfTask(q.TaskId)
 	layers, errOfLayers := vs.layersOf(ctx, r)
-	defer layers.Close()
+	if errOfLayers == nil {
+		defer layers.Close()
+	}
 
 	search := files.AddedSearch{Path: path.Clean(q.Path), Skips: skipsOf(r, q.ScratchNames)}
 	switch {
