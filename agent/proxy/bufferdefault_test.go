@@ -189,9 +189,9 @@ func TestUploadOutlivesAFailureOfTheDisk(t *testing.T) {
 				_, _ = client.Write(body[:test.before])
 				r.awaitReserved(spool.Usage{Disk: size, Files: 1})
 
-				// The directory becomes a link to itself, so its free space cannot be measured.
-				r.await("the directory is empty", func() bool { return os.Remove(r.dir) == nil })
-				_ = os.Symlink(r.dir, r.dir)
+				// The directory becomes a link to itself, so its free space cannot be measured. The spool, which may still be
+				// reading the first bytes, makes a missing directory again.
+				r.await("the directory is a link", func() bool { return os.Remove(r.dir) == nil && os.Symlink(r.dir, r.dir) == nil })
 				_, _ = client.Write(body[test.before:])
 			}()
 
