@@ -94,6 +94,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	record.OrdersCertificates = shared.ordersCertificates
 	record.BuffersByDefault = true
 	record.InheritsMaintenance = true
+	record.LearnsLimit = route.MayLearnLimit(svc.Spec.Labels) && tx.Cluster().GetFeatureLevel() >= route.LevelLearnedLimits
 	record.Split = splitOf(tx, svc)
 	if stopstate.IsStopped(tx, svc) {
 		for i := range record.Routes {

@@ -95,6 +95,8 @@ type Service struct {
 	BuffersByDefault bool `json:",omitempty"`
 	// InheritsMaintenance is always true. A leader of 0.16.0 sends no Route.MaintenanceOff, so under it a node closes no path below a route.
 	InheritsMaintenance bool `json:",omitempty"`
+	// LearnsLimit says that a proxy may limit page loads once the service has collapsed: see MayLearnLimit.
+	LearnsLimit bool `json:",omitempty"`
 	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
 	Updating bool `json:",omitempty"`
 	// FormerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision

@@ -56,8 +56,9 @@ var (
 		Title: "wait for a ready task", Default: "30s",
 		Help: "How long a request waits for a ready task."})
 	RouteMaxConcurrency = add(routes, "max-concurrency", integer(0, noLimit), Setting{
-		Title: "concurrency limit", Default: "0",
-		Help: "How many requests each node may have open at one task. A streamed page counts until it ends. Further requests wait in a queue; 0: no limit."})
+		Title: "concurrency limit",
+		Help: "How many requests each node may have open at one task. A streamed page counts until it ends. Further requests wait in a queue; 0: no limit. " +
+			"A service without it on any route learns a limit for page loads when it collapses."})
 	RouteQueueTimeout = add(routes, "queue-timeout", duration(0, noLimit), Setting{
 		Title: "wait in the queue", Default: "5s",
 		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503; 0: it gets 503 at once. Unless it is set, the site's own scripts and styles may wait three times as long."})
