@@ -145,6 +145,7 @@ func steps() []step {
 		pullStep(),
 		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", sharedCluster, (*bench).routes},
 		{"slow-replica", "one slow gunicorn task of four: a route beside HAProxy with leastconn", sharedCluster, (*bench).slowReplica},
+		{"overload-learned", "sites with no setting: spikes beside -old and HAProxy, then harmless traffic and releases", sharedCluster, withServers((*bench).overloadLearned, overload.Gunicorn, overload.Node)},
 		{"overload-pages", "whole pages, alone and among other clients, beside HAProxy with and without priorities", sharedCluster, withServers((*bench).overloadPages, overload.Node)},
 		{"overload-browser", "Chromium among visitors at three times the capacity", ownClusters, onOneNode(withServers((*bench).overloadBrowser, overload.Node))},
 		{"overload-next", "Next.js with a loading.js, fixed and autoscaled", ownClusters, onOneNode(withServers((*bench).overloadNext, overload.Next))},
@@ -199,11 +200,11 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", peerProgram("dockerd"), "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", peerProgram("containerd"), "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, streams, route-cost, overload-streams, overload-page-scaling, overload-releases, status-cost, safe-deploys, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, streams, route-cost, overload-learned, overload-streams, overload-page-scaling, overload-releases, status-cost, safe-deploys, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
-	flag.TextVar(&o.cases, "cases", regexp.MustCompile(""), "a regular expression for the cases of streams, overload-pages, overload-next, overload-streams, overload-page-scaling and overload-backends")
+	flag.TextVar(&o.cases, "cases", regexp.MustCompile(""), "a regular expression for the cases of streams, route-cost, overload-learned, overload-pages, overload-next, overload-streams, overload-page-scaling and overload-backends")
 	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts and good-deploys (0: two), and of deploy-times, nodes, one-more and bystander (0: one)")
 	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")
 	flag.BoolVar(&o.equalShares, "equal-shares", false, "give a manager the processor share of one worker, not of 16")

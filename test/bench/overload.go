@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -70,7 +72,11 @@ func (b *bench) provideServers(ctx context.Context, servers ...overload.Server) 
 		if err != nil {
 			return err
 		}
-		b.sites = &overload.Cluster{Binary: b.opts.binary, API: b.apis[0], Dir: dir}
+		sources, err := b.addSources(ctx)
+		if err != nil {
+			return err
+		}
+		b.sites = &overload.Cluster{Binary: b.opts.binary, API: b.apis[0], Dir: dir, Sources: sources}
 	}
 
 	return allAtOnce(servers, func(_ int, server overload.Server) error {
@@ -90,6 +96,23 @@ func (b *bench) provideServers(ctx context.Context, servers ...overload.Server) 
 		site.MaxConcurrency = 0
 		return whileDeployed(ctx, []overload.Site{site}, func() error { return nil })
 	})
+}
+
+// addSources adds addresses for visitors to the machine's device in the cluster's network. They go with the cluster.
+func (b *bench) addSources(ctx context.Context) ([]net.IP, error) {
+	// They lie above those of the nodes. At ten times a capacity of one page a second, each has up to three pages open, as a person may.
+	const first, count = 201, 40
+
+	var sources []net.IP
+	for i := range count {
+		source := net.IP(b.HostAddr().AsSlice())
+		source[3] = byte(first + i)
+		if _, err := timed(exec.CommandContext(ctx, "ip", "address", "add", source.String()+"/24", "dev", "skd-"+b.Name)); err != nil {
+			return nil, err
+		}
+		sources = append(sources, source)
+	}
+	return sources, nil
 }
 
 // withOldCluster runs the build that -old names beside this one.
@@ -161,14 +184,21 @@ type overloadCase struct {
 	play func() ([]figure, error)
 }
 
-// playCases deploys the sites, plays all cases at once, and prints their figures. A missed goal is no error.
-func playCases(ctx context.Context, cases []overloadCase) error {
-	var sites []overload.Site
-	for _, c := range cases {
-		sites = append(sites, c.site)
-	}
+// playCases deploys the sites, plays all cases at once, also those that are deployed already, and prints their figures.
+// A missed goal is no error. A case that fails, or cannot be deployed, does not stop the others.
+func playCases(ctx context.Context, cases []overloadCase, deployed ...overloadCase) error {
+	cases = slices.Clone(cases)
+	deployErr := allAtOnce(cases, func(i int, c overloadCase) error {
+		_, err := c.site.Deploy(ctx)
+		if err != nil {
+			cases[i].play = func() ([]figure, error) { return []figure{{err.Error(), "the site is deployed", false}}, nil }
+		}
+		return err
+	})
 
-	return whileDeployed(ctx, sites, func() error { return playDeployed(cases) })
+	playErr := playDeployed(slices.Concat(cases, deployed))
+	removeErr := allAtOnce(cases, func(_ int, c overloadCase) error { return c.site.Remove(ctx) })
+	return errors.Join(deployErr, playErr, removeErr)
 }
 
 func playDeployed(cases []overloadCase) error {
@@ -176,6 +206,9 @@ func playDeployed(cases []overloadCase) error {
 	figures := make([][]figure, len(cases))
 	err := allAtOnce(cases, func(i int, c overloadCase) (err error) {
 		figures[i], err = c.play()
+		if err != nil {
+			figures[i] = append(figures[i], figure{err.Error(), "the case runs to its end", false})
+		}
 		return err
 	})
 

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,9 +17,6 @@ import (
 
 const (
 	crowdClients = 10_000
-	// A node limits the connections of one address. These addresses lie above those of a development cluster's nodes.
-	crowdSources     = 40
-	firstCrowdSource = 201
 
 	// memoryAllowance is the benchmark's own: the manual bounds connections and bodies, not their sum in bytes.
 	memoryAllowance = 256 << 20
@@ -33,10 +29,7 @@ const (
 
 // overloadBounds plays one case at a time, because each takes the whole machine.
 func (b *bench) overloadBounds(ctx context.Context) error {
-	browsers, err := b.crowdBrowsers(ctx)
-	if err != nil {
-		return err
-	}
+	browsers := b.crowdBrowsers()
 
 	other := b.newSite("other", overload.Gunicorn, 1)
 	throughOne := b.newSite("crowd", overload.Gunicorn, 1)
@@ -99,20 +92,14 @@ func watchPeak(ctx context.Context, read func() int64) (stop func() int64) {
 	}
 }
 
-// crowdBrowsers adds addresses to the machine's device in the cluster's network. They go with the cluster.
-func (b *bench) crowdBrowsers(ctx context.Context) ([]*http.Client, error) {
+// crowdBrowsers returns one for each source, since a node limits the connections of one address.
+func (b *bench) crowdBrowsers() []*http.Client {
 	var browsers []*http.Client
-	for i := range crowdSources {
-		source := net.IP(b.HostAddr().AsSlice())
-		source[3] = byte(firstCrowdSource + i)
-		if _, err := timed(exec.CommandContext(ctx, "ip", "address", "add", source.String()+"/24", "dev", "skd-"+b.Name)); err != nil {
-			return nil, err
-		}
-
+	for _, source := range b.sites.Sources {
 		// They stay, so that each tells which status it got.
 		browsers = append(browsers, overload.NewBrowser(30*time.Second, &net.TCPAddr{IP: source}))
 	}
-	return browsers, nil
+	return browsers
 }
 
 func playCrowd(ctx context.Context, site overload.Site, browsers []*http.Client) []figure {

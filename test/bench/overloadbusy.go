@@ -54,10 +54,15 @@ func (b *bench) overloadCold(ctx context.Context) error {
 	return playCases(ctx, cases)
 }
 
-func fromZeroCase(ctx context.Context, site overload.Site, load overload.Load) overloadCase {
+func scalingToZero(site overload.Site) overload.Site {
 	site.Replicas = 0
 	site.StartTime = coldStart
 	site.Extension = "autoscale: {min: 0, max: 1, concurrency: 2.25, cooldown: 10s}" // no second replica helps with the backlog
+	return site
+}
+
+func fromZeroCase(ctx context.Context, site overload.Site, load overload.Load) overloadCase {
+	site = scalingToZero(site)
 
 	return overloadCase{site, func() ([]figure, error) {
 		if err := awaitZeroReplicas(ctx, site); err != nil {

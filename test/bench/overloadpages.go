@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"skein/test/lib/overload"
@@ -28,22 +29,36 @@ var protocols = []protocol{plainHTTP1, secureHTTP2}
 
 // pageTraffic has loads and a goal as multiples of the capacity.
 type pageTraffic struct {
-	name       string
-	entries    int
-	visitors   float64
-	others     overload.Client
-	othersLoad float64 // 0 if the visitors are alone
-	goal       float64
+	name     string
+	entries  int
+	visitors float64
+	others   []otherClients
+	goal     float64
 }
+
+// otherClients compete with the visitors.
+type otherClients struct {
+	name string
+	kind overload.Client
+	load float64
+}
+
+var (
+	webhookClients = otherClients{"webhooks", overload.Webhook, 0.05}
+	crawlerClients = otherClients{"requests of the crawler", overload.Crawler, 2}
+	pollingClients = otherClients{"polls", overload.PollingTab, 0.5}
+
+	besideCrawler = pageTraffic{name: "crawler", entries: 1, visitors: 3, others: []otherClients{crawlerClients, webhookClients}, goal: 0.55}
+)
 
 var pageTraffics = []pageTraffic{
 	{name: "load150", entries: 1, visitors: 1.5, goal: 0.8},
 	{name: "load300", entries: 1, visitors: 3, goal: 0.8},
 	{name: "load300", entries: 3, visitors: 3, goal: 0.8},
 	{name: "load1000", entries: 1, visitors: 10, goal: 0.8},
-	{name: "webhooks", entries: 1, visitors: 3, others: overload.Webhook, othersLoad: 0.05, goal: 0.8},
-	{name: "crawler", entries: 1, visitors: 3, others: overload.Crawler, othersLoad: 2, goal: 0.25},
-	{name: "polling", entries: 1, visitors: 3, others: overload.PollingTab, othersLoad: 0.5, goal: 0.35},
+	{name: "webhooks", entries: 1, visitors: 3, others: []otherClients{webhookClients}, goal: 0.8},
+	besideCrawler,
+	{name: "polling", entries: 1, visitors: 3, others: []otherClients{pollingClients}, goal: 0.35},
 }
 
 type pageProxy struct {
@@ -143,21 +158,26 @@ func withoutGoals(figures []figure) []figure {
 
 func playPages(ctx context.Context, site overload.Site, traffic pageTraffic) []figure {
 	finish := site.StartPageVisitors(ctx, overload.Steady(traffic.visitors))
-	var others overload.Visits
-	if traffic.othersLoad > 0 {
-		finishOthers := site.StartClients(ctx, traffic.others, overload.Steady(traffic.othersLoad))
-		others = finishOthers(pagesWatched).SentBetween(pagesSettle, pagesEnd)
+	ofOthers := make([]figure, len(traffic.others))
+	var running sync.WaitGroup
+	for i, others := range traffic.others {
+		running.Go(func() { ofOthers[i] = others.play(ctx, site) })
 	}
-	figures := pageFigures(site, finish(pagesWatched), traffic.goal)
 
-	if traffic.othersLoad > 0 {
-		served := atLeastPercent(95, others.Count(overload.Visit.IsServed), len(others), "other requests are served")
-		if traffic.others != overload.Webhook {
-			served.goal = ""
-		}
-		figures = append(figures, served)
+	figures := pageFigures(site, finish(pagesWatched), traffic.goal)
+	running.Wait()
+	return append(figures, ofOthers...)
+}
+
+func (c otherClients) play(ctx context.Context, site overload.Site) figure {
+	finish := site.StartClients(ctx, c.kind, overload.Steady(c.load))
+	visits := finish(pagesWatched).SentBetween(pagesSettle, pagesEnd)
+
+	served := atLeastPercent(100, visits.Count(overload.Visit.IsServed), len(visits), c.name+" are served")
+	if c.kind != overload.Webhook {
+		served.goal = ""
 	}
-	return figures
+	return served
 }
 
 func pageFigures(site overload.Site, visits overload.Visits, goal float64) []figure {

@@ -29,6 +29,8 @@ var (
 	goodRelease = siteRelease{"good", 1}
 	hungRelease = siteRelease{"hung", 10_000}
 	slowRelease = siteRelease{"slow", 10}
+	// cuttingRelease leaves an eighth of the capacity.
+	cuttingRelease = siteRelease{"cutting", 8}
 )
 
 // verdictLine finds the first sentence of a verdict, which is only printed. The exit code decides.
@@ -49,6 +51,15 @@ func (r releaseResult) String() string {
 
 func (r releaseResult) mustSucceed() figure {
 	return figure{r.String(), "it succeeds", r.exitCode == 0}
+}
+
+func (r releaseResult) mustNotSucceed() figure {
+	return figure{r.String(), "it does not succeed", r.exitCode != 0}
+}
+
+func (r releaseResult) mustBeRolledBack() figure {
+	const rolledBack = 2
+	return figure{r.String(), "it is rolled back", r.exitCode == rolledBack}
 }
 
 // shipRelease is for a site whose visitors have just begun to come. A deploy that fails is no error.
@@ -158,7 +169,7 @@ func judgeUnderOverload(ctx context.Context, plan plannedRelease) ([]figure, err
 	case goodRelease:
 		return []figure{result.mustSucceed()}, nil
 	case hungRelease:
-		return []figure{{result.String(), "it does not succeed", result.exitCode != 0}}, nil
+		return []figure{result.mustNotSucceed()}, nil
 	}
 	return []figure{{text: result.String()}}, nil
 }

@@ -11,7 +11,17 @@ import (
 	"skein/manager/api/route"
 )
 
-// routeCost compares the daemon's processor time for a GET and for a small POST with that of the build that -old names. Both clusters are up at
+// costBound is what a request may cost, as a multiple of the old build's.
+const costBound = 1.03
+
+// costLoads has a page load, since only a request with a browser's Accept is watched for a learned limit.
+var costLoads = []load{
+	{"HTTP GET of a page", "http", "--h1 -c32 -H accept:text/html"},
+	loads[0],
+	{"HTTP POST of 2 kB", "http", "--h1 -c32 -d body"},
+}
+
+// routeCost compares the daemon's processor time for a request with that of the build that -old names. Both clusters are up at
 // once and take short turns, so that whatever else the machine does slows both alike.
 func (b *bench) routeCost(ctx context.Context) (err error) {
 	if b.opts.old == "" {
@@ -35,7 +45,10 @@ func (b *bench) routeCost(ctx context.Context) (err error) {
 	if err := b.writePostBody(); err != nil {
 		return err
 	}
-	for _, l := range []load{loads[0], {"HTTP POST of 2 kB", "http", "--h1 -c32 -d body"}} {
+	for _, l := range costLoads {
+		if !b.opts.cases.MatchString(l.name) {
+			continue
+		}
 		if err := b.compareCost(ctx, builds, l); err != nil {
 			return err
 		}
@@ -61,8 +74,9 @@ func (b *bench) compareCost(ctx context.Context, builds [2]*bench, l load) error
 	}
 
 	slices.Sort(ratios)
-	fmt.Printf("  %s: CPU a request: %.0f µs, and %.0f µs with the old build; ratio within a round: median %.3f, quartiles %.3f and %.3f\n",
-		l.name, middle(costs[0]), middle(costs[1]), middle(ratios), ratios[len(ratios)/4], ratios[3*len(ratios)/4])
+	text := fmt.Sprintf("CPU a request: %.0f µs, and %.0f µs with the old build; ratio within a round: median %.3f, quartiles %.3f and %.3f",
+		middle(costs[0]), middle(costs[1]), middle(ratios), ratios[len(ratios)/4], ratios[3*len(ratios)/4])
+	printFigures(l.name, []figure{{text, fmt.Sprint("at most ", costBound), middle(ratios) <= costBound}})
 	return nil
 }
 

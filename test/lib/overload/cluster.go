@@ -7,6 +7,7 @@ import (
 	"context"
 	"embed"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,6 +38,9 @@ type Cluster struct {
 	Binary string         // the skein executable
 	API    *client.Client // of a manager
 	Dir    string         // the caller removes it
+
+	// Sources are addresses of this machine, which page visitors use in turn. Without them, the proxy takes all for one client.
+	Sources []net.IP
 }
 
 // BuildImage builds a server's image from a directory that test/setup has filled.

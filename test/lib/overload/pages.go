@@ -14,6 +14,9 @@ const (
 	// pagePatience is for a whole page. Its HTML must arrive within Patience.
 	pagePatience = 30 * time.Second
 
+	// seedsOfRun keeps the page visitors of a later run apart from the seeds of the other clients.
+	seedsOfRun = 10
+
 	// endOfPage tells a complete page from a streamed one that has ended with an error.
 	endOfPage = "The end of the page"
 )
@@ -29,11 +32,11 @@ var pageParts = []struct {
 
 // StartPageVisitors is like StartVisitors, but they arrive at random and behave like browsers with an empty cache.
 func (s Site) StartPageVisitors(ctx context.Context, load Load) (finish func(atLeast time.Duration) Visits) {
-	return startArrivals(ctx, atRandom(1, load, s.Capacity()), func(turn int) Visit { return s.loadPage(ctx, turn) })
+	return startArrivals(ctx, atRandom(1+seedsOfRun*uint64(s.Run), load, s.Capacity()), func(turn int) Visit { return s.loadPage(ctx, turn) })
 }
 
 func (s Site) loadPage(ctx context.Context, turn int) Visit {
-	ctx, leave := context.WithTimeout(ctx, pagePatience)
+	ctx, leave := context.WithTimeout(ctx, s.patience(pagePatience))
 	defer leave()
 
 	t := s.openTab(ctx, turn)
@@ -61,6 +64,13 @@ func (s Site) loadPage(ctx context.Context, turn int) Visit {
 	return html
 }
 
+func (s Site) patience(usual time.Duration) time.Duration {
+	if s.IsPatient {
+		return LongPatience
+	}
+	return usual
+}
+
 // getAll requests the paths at once.
 func (t *tab) getAll(ctx context.Context, paths []string, p purpose) Visits {
 	visits := make(Visits, len(paths))
@@ -74,7 +84,7 @@ func (t *tab) getAll(ctx context.Context, paths []string, p purpose) Visits {
 }
 
 func (t *tab) navigate(ctx context.Context) Visit {
-	ctx, leave := context.WithTimeout(ctx, Patience)
+	ctx, leave := context.WithTimeout(ctx, t.site.patience(Patience))
 	defer leave()
 
 	response, err := t.get(ctx, "/", navigation)

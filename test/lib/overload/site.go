@@ -25,6 +25,8 @@ type Site struct {
 
 	HTTP2      bool // page visitors use HTTPS and HTTP/2, for which the cluster needs a certificate of SecureHosts
 	WholePages bool // page visitors also request the scripts and API calls that the HTML names
+	IsPatient  bool // page visitors wait for LongPatience
+	Run        int  // sites with the same number get their page visitors at the same moments
 
 	Server      Server
 	Version     int
@@ -38,10 +40,11 @@ type Site struct {
 	Replicas    int    // 0 if it is autoscaled
 	OnNode      string // a hostname, or empty for any
 	StopFirst   bool
-	HealthCheck string // its timing in YAML, or empty for none
-	Extension   string // the entries of x-skein in YAML
+	Monitor     time.Duration // of a stop-first update, or 0 for the default
+	HealthCheck string        // its timing in YAML, or empty for none
+	Extension   string        // the entries of x-skein in YAML
 
-	MaxConcurrency int
+	MaxConcurrency int // 0 leaves the option out, so that the proxy may learn a limit
 	BufferUploads  bool
 	BehindNginx    bool
 }

@@ -62,6 +62,10 @@ func (s Site) openTab(ctx context.Context, turn int) *tab {
 	protocols.SetHTTP2(s.HTTP2)
 
 	t := &tab{site: s}
+	if sources := s.Cluster.Sources; len(sources) > 0 {
+		t.dialer.LocalAddr = &net.TCPAddr{IP: sources[turn%len(sources)]}
+	}
+
 	t.transport = &http.Transport{
 		Protocols:           &protocols,
 		MaxConnsPerHost:     6,

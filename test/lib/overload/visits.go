@@ -18,7 +18,8 @@ type Visit struct {
 	Took time.Duration
 	Err  error // if there was no complete response
 
-	IsAdmitted bool // the HTML of a page began with status 200, whatever became of the rest
+	IsAdmitted  bool // the HTML of a page began with status 200, whatever became of the rest
+	IsCancelled bool // a Waiter has left as it had planned
 
 	Status     int
 	RetryAfter string
@@ -82,6 +83,19 @@ func (visits Visits) Slowest() time.Duration {
 		slowest = max(slowest, v.Took)
 	}
 	return slowest
+}
+
+// MostOpen returns the most visits that were open at a full second.
+func (visits Visits) MostOpen() int {
+	open := map[time.Duration]int{}
+	most := 0
+	for _, v := range visits {
+		for at := v.Sent.Truncate(time.Second) + time.Second; at < v.Ended(); at += time.Second {
+			open[at]++
+			most = max(most, open[at])
+		}
+	}
+	return most
 }
 
 // Lag is the most that a visitor was behind the schedule. A large one means that the machine was too busy to keep the rate.

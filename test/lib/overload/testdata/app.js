@@ -53,6 +53,16 @@ async function trickle(response, type) {
 }
 
 const server = http.createServer(async (request, response) => {
+  const [, action, milliseconds] = request.url.split("/");
+  if (action === "wait") { // as for a message or an outside API, without the pool
+    await sleep(Number(milliseconds));
+    return response.setHeader("Content-Type", "text/html").end(page);
+  }
+  if (action === "stall") { // blocks the event loop, without using a processor
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(milliseconds));
+    return response.end("{}");
+  }
+
   await acquire();
   const seconds = secondsOfWork(request.url);
   if (seconds > 0) {

@@ -1,6 +1,7 @@
-import os, socket, threading, time
+import os, pathlib, socket, threading, time
 
 SECONDS = float(os.environ["REQUEST_SECONDS"])
+PAGE = pathlib.Path("/page.html").read_bytes()
 
 # These matter only with threads. A sync worker sees one request at a time.
 pool = threading.Semaphore(int(os.environ["WORKERS"]))
@@ -18,8 +19,16 @@ def app(request, start):
             pass
         if is_page:
             time.sleep(SECONDS)
+        elif request["PATH_INFO"].startswith("/api/"):
+            time.sleep(SECONDS / 3)
     open_pages.discard(id(request))
 
     address = "%s:%d" % request["gunicorn.socket"].getsockname()
-    start("200 OK", [("X-Task", socket.gethostname()), ("X-Open", str(open_on_arrival))])
-    return [address.encode()]
+    kind, body = ("text/html", PAGE) if is_page else ("text/plain", address.encode())
+    start("200 OK", [
+        ("Content-Type", kind),
+        ("Content-Length", str(len(body))),
+        ("X-Task", socket.gethostname()),
+        ("X-Open", str(open_on_arrival)),
+    ])
+    return [body]
