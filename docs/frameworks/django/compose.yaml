@@ -27,7 +27,6 @@ services:
     routes:
       - host: ${DOMAIN:-shop.example.com}
         port: 8000
-        max-concurrency: 8   # 2 workers with 4 threads each; further requests wait in the proxy
         max-body: 50M
     healthcheck:             # python:3.13-slim has neither curl nor wget
       test: [CMD, python, -c, "import urllib.request as r; r.urlopen('http://127.0.0.1:8000/healthz')"]

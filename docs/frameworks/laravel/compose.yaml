@@ -62,7 +62,6 @@ services:
     routes:
       - host: ${DOMAIN:-shop.example.com}
         port: 80
-        max-concurrency: 10 # MaxRequestWorkers in apache.conf
         max-body: 20M # post_max_size in apache.conf
     healthcheck:
       test: [CMD, curl, -fsS, -o, /dev/null, "http://127.0.0.1/up"]

@@ -27,11 +27,9 @@ services:
     routes:
       - host: ${DOMAIN:-shop.example.com}
         port: 3000
-        max-concurrency: 6 # processes times threads; further requests wait in the proxy
       - host: ${DOMAIN:-shop.example.com}
         path: /assets
         port: 3000
-        max-concurrency: 6
         compress: on # Puma does not compress
     healthcheck:
       test: [CMD, curl, -fsS, -o, /dev/null, "http://127.0.0.1:3000/up"]
