@@ -5121,6 +5121,9 @@ components:
           type: integer
         Requests:
           type: integer
+        Revision:
+          description: Revision is set if several versions of the path's service have responded in the period. Each then has a sum of its own, named by the first of its revisions that has responded. Requests that reached no task are in a sum without one.
+          type: integer
         Shed:
           type: integer
         Total:

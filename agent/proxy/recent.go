@@ -56,6 +56,7 @@ func (x *exchange) keepRecent(began time.Time) {
 	}
 	if x.backend != nil {
 		r.TaskID = x.backend.task
+		r.Revision = x.backend.revision
 	}
 	x.proxy.recent.Add(x.to.service.record.ServiceId, &r)
 }

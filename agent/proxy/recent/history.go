@@ -25,7 +25,7 @@ type history struct {
 
 type timeSlice struct {
 	number   int64 // counted from 1970
-	byPath   table[address]
+	byPath   table[page]
 	byClient table[client]
 }
 
@@ -46,7 +46,7 @@ func (h *history) add(rec *record) {
 	}
 
 	one := sumOf(rec)
-	slice.byPath.add(&rec.address, one)
+	slice.byPath.add(&rec.page, one)
 	slice.byClient.add(&rec.client, one)
 }
 

@@ -52,7 +52,7 @@ func (s *Store) eachHistory(q *requestspb.Query, reply *requestspb.Reply, visit 
 
 func (s *Store) sumUp(q *requestspb.Query, reply *requestspb.Reply) {
 	groups := requestspb.Groups{}
-	s.eachHistory(q, reply, func(_ string, h *history) {
+	s.eachHistory(q, reply, func(serviceID string, h *history) {
 		for i := range h.slices {
 			slice := &h.slices[i]
 			if slice.number < sliceNumber(q.Since) {
@@ -60,7 +60,7 @@ func (s *Store) sumUp(q *requestspb.Query, reply *requestspb.Reply) {
 			}
 
 			if q.Grouping == requestspb.Grouping_BY_PATH {
-				slice.byPath.addTo(groups)
+				addPagesTo(groups, serviceID, &slice.byPath)
 			} else {
 				slice.byClient.addTo(groups)
 			}

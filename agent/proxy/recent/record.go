@@ -22,6 +22,7 @@ type Request struct {
 	URL      *url.URL // only its path is read
 	Client   netip.Addr
 	TaskID   string
+	Revision uint64 // of that task
 
 	Cut requestspb.Cut // what the response was, if a drain has ended it
 
@@ -40,9 +41,9 @@ const (
 // record has no pointer, so it keeps no request alive and costs the garbage collector nothing. Its texts are padded with zeros.
 type record struct {
 	mark
+	page
 	duration time.Duration
 	atTask   time.Duration
-	address  address
 	client   client
 	method   [12]byte
 	taskID   [26]byte
@@ -59,6 +60,12 @@ type mark struct {
 	ended    int64
 }
 
+// page is an address as one revision serves it. A sum of all revisions would not show which release has made it slow.
+type page struct {
+	address  address
+	revision uint64 // 0: no task was tried
+}
+
 type address struct {
 	host [maxHost]byte
 	path [maxPath]byte
@@ -73,6 +80,7 @@ func (rec *record) fill(r *Request) {
 	rec.ended = r.Began.UnixNano() + int64(r.Duration)
 	rec.duration = r.Duration
 	rec.atTask = r.AtTask
+	rec.revision = r.Revision
 	rec.status = uint16(r.Status)
 	rec.cut = uint8(r.Cut)
 	rec.brokeOff = r.BrokeOff
@@ -114,7 +122,7 @@ func textOf(field []byte) string {
 }
 
 // String returns the host with the path.
-func (a address) String() string { return textOf(a.host[:]) + textOf(a.path[:]) }
+func (p page) String() string { return textOf(p.address.host[:]) + textOf(p.address.path[:]) }
 
 // String returns the address or the network.
 func (c client) String() string {

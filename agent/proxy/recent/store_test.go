@@ -197,6 +197,27 @@ func TestSumsCoverTheirPeriodDespiteAScan(t *testing.T) {
 	}
 }
 
+func TestSumsByPathKeepRevisionsApart(t *testing.T) {
+	s := storeOf(1)
+	for revision := range uint64(3) {
+		r := request("/cart", 200)
+		r.Revision = revision
+		s.addMany("0", int(revision)+1, r)
+	}
+
+	var got []string
+	for _, g := range s.ask(&requestspb.Query{Grouping: requestspb.Grouping_BY_PATH}).Groups {
+		got = append(got, fmt.Sprintf("%d of %q: %d", g.Revision, g.ServiceId, g.Requests))
+	}
+	if want := []string{`2 of "0": 3`, `1 of "0": 2`, `0 of "": 1`}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+
+	if byClient := s.ask(&requestspb.Query{Grouping: requestspb.Grouping_BY_CLIENT}).Groups; len(byClient) != 1 {
+		t.Errorf("one client has the sums %v", byClient)
+	}
+}
+
 func heapBytes() int {
 	var stats runtime.MemStats
 	runtime.GC()

@@ -185,3 +185,18 @@ func (t *table[K]) addTo(groups requestspb.Groups) {
 		groups.Add(t.rows[i].key.String(), t.rows[i].sum.encode())
 	}
 }
+
+// addPagesTo is addTo with a group for each revision of a service.
+func addPagesTo(groups requestspb.Groups, serviceID string, pages *table[page]) {
+	groups.Add("", pages.other.encode())
+	for i := range pages.rows {
+		row := &pages.rows[i]
+
+		g := row.sum.encode()
+		if row.key.revision != 0 {
+			g.ServiceId = serviceID
+			g.Revision = row.key.revision
+		}
+		groups.Add(row.key.String(), g)
+	}
+}

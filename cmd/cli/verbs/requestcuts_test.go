@@ -13,7 +13,7 @@ import (
 
 func TestWhatIsShownOfCutResponses(t *testing.T) {
 	const grace, drain, guide = "stop_grace_period", "drain.timeout", "docs/guides/streams.md"
-	facts := []string{"a.test/x (7)", "200 cut", "CUT", grace, drain, guide}
+	facts := []string{"a.test/x (7)", "200 cut", "REVISION", "CUT", grace, drain, guide}
 
 	tests := []struct {
 		name, by string
@@ -25,6 +25,10 @@ func TestWhatIsShownOfCutResponses(t *testing.T) {
 		{
 			name: "sums with cuts", by: "path", result: requestspb.Result{Sums: []requestspb.Sum{{Requests: 1}, {Requests: 1, Cut: 1}}},
 			want: []string{"CUT"},
+		},
+		{
+			name: "sums of two versions", by: "path", result: requestspb.Result{Sums: []requestspb.Sum{{Requests: 1, Revision: 3}, {Requests: 1, Revision: 4}}},
+			want: []string{"REVISION"},
 		},
 		{
 			name: "only WebSockets", result: requestspb.Result{Cuts: []requestspb.PathCuts{{Key: "a.test/x", WebSockets: 7}}},

@@ -139,24 +139,42 @@ var requestTable = output.Table[requestspb.Request]{
 	ID: func(r requestspb.Request) string { return r.Host + r.Path },
 }
 
-// requestSumTable prints the column CUT only if a drain has cut something. It comes last, so that the other columns keep their places.
+// requestSumTable prints the column CUT only if a drain has cut something, and REVISION only if several versions have responded. They
+// come last, so that the other columns keep their places.
 func requestSumTable(by string, sums []requestspb.Sum) output.Table[requestspb.Sum] {
-	unprinted := 1
-	if slices.ContainsFunc(sums, func(s requestspb.Sum) bool { return s.Cut > 0 }) {
-		unprinted = 0
+	hasCuts := slices.ContainsFunc(sums, func(s requestspb.Sum) bool { return s.Cut > 0 })
+	hasVersions := slices.ContainsFunc(sums, func(s requestspb.Sum) bool { return s.Revision > 0 })
+
+	table := output.Table[requestspb.Sum]{
+		Header: []string{strings.ToUpper(by), "REQUESTS", "ERRORS", "OVERLOAD", "TOTAL TIME", "MEAN", "LONGEST", "AT TASK", "MEAN AT TASK"},
+	}
+	if hasVersions {
+		table.Header = append(table.Header, "REVISION")
+	}
+	table.Header = append(table.Header, "CUT")
+	if !hasCuts {
+		table.Unprinted = 1
 	}
 
-	return output.Table[requestspb.Sum]{
-		Header:    []string{strings.ToUpper(by), "REQUESTS", "ERRORS", "OVERLOAD", "TOTAL TIME", "MEAN", "LONGEST", "AT TASK", "MEAN AT TASK", "CUT"},
-		Unprinted: unprinted,
-		Row: func(s requestspb.Sum) []string {
-			return []string{
-				cmp.Or(s.Key, "(other)"), fmt.Sprint(s.Requests), fmt.Sprint(s.Errors), fmt.Sprint(s.Shed),
-				requestDuration(s.Total), requestDuration(s.Mean), requestDuration(s.Longest),
-				timeAtTask(s.TotalAtTask), timeAtTask(s.MeanAtTask), fmt.Sprint(s.Cut),
-			}
-		},
+	table.Row = func(s requestspb.Sum) []string {
+		row := []string{
+			cmp.Or(s.Key, "(other)"), fmt.Sprint(s.Requests), fmt.Sprint(s.Errors), fmt.Sprint(s.Shed),
+			requestDuration(s.Total), requestDuration(s.Mean), requestDuration(s.Longest),
+			timeAtTask(s.TotalAtTask), timeAtTask(s.MeanAtTask),
+		}
+		if hasVersions {
+			row = append(row, revisionOfSum(s))
+		}
+		return append(row, fmt.Sprint(s.Cut))
 	}
+	return table
+}
+
+func revisionOfSum(s requestspb.Sum) string {
+	if s.Revision == 0 {
+		return "-"
+	}
+	return fmt.Sprint(s.Revision)
 }
 
 // timeAtTask shows a dash for a time that is missing.

@@ -15,18 +15,25 @@ const (
 // MaxCutPathsOfANode bounds the named groups of Reply.Cuts.
 const MaxCutPathsOfANode = 32
 
-// Groups adds groups up by their key.
-type Groups map[string]*Group
+// Groups adds groups up by their key and revision.
+type Groups map[groupID]*Group
 
-// Add adds the figures of a group to those of a key.
+type groupID struct {
+	key, serviceID string
+	revision       uint64
+}
+
+// Add adds the figures of a group to those of a key, for the same revision.
 func (groups Groups) Add(key string, more *Group) {
 	if more.Requests == 0 {
 		return
 	}
-	if groups[key] == nil {
-		groups[key] = &Group{Key: key}
+
+	id := groupID{key: key, serviceID: more.ServiceId, revision: more.Revision}
+	if groups[id] == nil {
+		groups[id] = &Group{Key: key, ServiceId: more.ServiceId, Revision: more.Revision}
 	}
-	groups[key].add(more)
+	groups[id].add(more)
 }
 
 func (g *Group) add(more *Group) {
@@ -62,15 +69,15 @@ func (groups Groups) MostCut(limit int) []*Group {
 func (groups Groups) first(limit int, compare func(a, b *Group) int) []*Group {
 	var list []*Group
 	other := &Group{}
-	for key, g := range groups {
-		if key == "" {
+	for _, g := range groups {
+		if g.Key == "" {
 			other.add(g)
 		} else {
 			list = append(list, g)
 		}
 	}
 	slices.SortFunc(list, func(a, b *Group) int {
-		return cmp.Or(compare(a, b), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(compare(a, b), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.ServiceId, b.ServiceId))
 	})
 
 	kept := min(limit, len(list))

@@ -609,6 +609,9 @@ type Group struct {
 	CutWebsockets uint64                 `protobuf:"varint,9,opt,name=cut_websockets,json=cutWebsockets,proto3" json:"cut_websockets,omitempty"`
 	CutStreams    uint64                 `protobuf:"varint,10,opt,name=cut_streams,json=cutStreams,proto3" json:"cut_streams,omitempty"`
 	CutResponses  uint64                 `protobuf:"varint,11,opt,name=cut_responses,json=cutResponses,proto3" json:"cut_responses,omitempty"`
+	// Sums by path have a group for each revision. Requests that reached no task have none, and older nodes name none.
+	ServiceId     string `protobuf:"bytes,12,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Revision      uint64 `protobuf:"varint,13,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -720,6 +723,20 @@ func (x *Group) GetCutResponses() uint64 {
 	return 0
 }
 
+func (x *Group) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *Group) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 var File_requests_proto protoreflect.FileDescriptor
 
 const file_requests_proto_rawDesc = "" +
@@ -777,7 +794,7 @@ const file_requests_proto_rawDesc = "" +
 	"\atask_id\x18\n" +
 	" \x01(\tR\x06taskId\x12\x1b\n" +
 	"\tbroke_off\x18\v \x01(\bR\bbrokeOff\x12(\n" +
-	"\x03cut\x18\f \x01(\x0e2\x16.skein.requests.v1.CutR\x03cut\"\xba\x02\n" +
+	"\x03cut\x18\f \x01(\x0e2\x16.skein.requests.v1.CutR\x03cut\"\xf5\x02\n" +
 	"\x05Group\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x16\n" +
@@ -791,7 +808,10 @@ const file_requests_proto_rawDesc = "" +
 	"\vcut_streams\x18\n" +
 	" \x01(\x04R\n" +
 	"cutStreams\x12#\n" +
-	"\rcut_responses\x18\v \x01(\x04R\fcutResponses*;\n" +
+	"\rcut_responses\x18\v \x01(\x04R\fcutResponses\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\f \x01(\tR\tserviceId\x12\x1a\n" +
+	"\brevision\x18\r \x01(\x04R\brevision*;\n" +
 	"\x03Cut\x12\v\n" +
 	"\aNOT_CUT\x10\x00\x12\r\n" +
 	"\tWEBSOCKET\x10\x01\x12\n" +

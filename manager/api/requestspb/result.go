@@ -96,4 +96,8 @@ type Sum struct {
 
 	// Cut counts the responses that a drain has cut.
 	Cut uint64 `json:",omitempty"`
+
+	// Revision is set if several versions of the path's service have responded in the period. Each then has a sum of its own, named by
+	// the first of its revisions that has responded. Requests that reached no task are in a sum without one.
+	Revision uint64 `json:",omitempty"`
 }

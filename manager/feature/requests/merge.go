@@ -89,6 +89,10 @@ func (m *merger) addProblem(node string, err error) {
 func (m *merger) addGroups(reply *requestspb.Reply) {
 	withOther := m.rowsOfANode + 1
 	for _, g := range reply.Groups[:min(len(reply.Groups), withOther)] {
+		if _, isChosen := m.query.serviceNames[g.ServiceId]; !isChosen {
+			g.ServiceId = ""
+			g.Revision = 0
+		}
 		m.groups.Add(safeText(g.Key), g)
 	}
 }
@@ -184,6 +188,7 @@ func (m *merger) finishSums() {
 		atTask := time.Duration(g.AtTask)
 		r.Sums = append(r.Sums, requestspb.Sum{
 			Key:      g.Key,
+			Revision: g.Revision,
 			Requests: g.Requests,
 			Errors:   g.Errors,
 			Shed:     g.Shed,

@@ -53,7 +53,7 @@ func (s server) list(ctx context.Context, r feature.Request) (requestspb.Result,
 		return requestspb.Result{}, err
 	}
 
-	result := gather(ctx, q, nodes, s.askNode)
+	result := gather(ctx, q, nodes, s.askNode, specsInHistory(s.Store))
 	s.Store.View(func(tx store.ReadTx) { nameTasks(tx, q, result.Requests) })
 	return result, nil
 }
@@ -61,7 +61,7 @@ func (s server) list(ctx context.Context, r feature.Request) (requestspb.Result,
 type askFunc func(context.Context, *store.Node, *requestspb.Query) (*requestspb.Reply, error)
 
 // gather asks all nodes. Those that fail are named in the result.
-func gather(ctx context.Context, q *query, nodes []*store.Node, ask askFunc) requestspb.Result {
+func gather(ctx context.Context, q *query, nodes []*store.Node, ask askFunc, specsOf specsFunc) requestspb.Result {
 	ctx, cancel := context.WithTimeout(ctx, totalTimeout)
 	defer cancel()
 
@@ -70,6 +70,8 @@ func gather(ctx context.Context, q *query, nodes []*store.Node, ask askFunc) req
 		reply, err := ask(ctx, n, q.forNode(n, m.rowsOfANode))
 		m.add(n, reply, err)
 	})
+
+	m.groups = byVersion(m.groups, specsOf)
 	return m.finish()
 }
 

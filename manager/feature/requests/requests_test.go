@@ -59,7 +59,7 @@ func resultOf(t *testing.T, text string, nodeCount int, ask askFunc) requestspb.
 	if err != nil {
 		t.Fatal(err)
 	}
-	return gather(t.Context(), q, nodes(nodeCount), ask)
+	return gather(t.Context(), q, nodes(nodeCount), ask, nil)
 }
 
 func expect(t *testing.T, what string, got any, want string) {
@@ -168,7 +168,7 @@ func TestSumsOfAllNodes(t *testing.T) {
 		}}, nil
 	})
 
-	expect(t, "sums", result.Sums, "[{/slow 2 2 0 100ns 50ns 50ns 100ns 50ns 0} {/frequent 20 0 4 20ns 1ns 1ns 20ns 1ns 6} { 200 0 0 200ns 1ns 1ns 200ns 1ns 0}]")
+	expect(t, "sums", result.Sums, "[{/slow 2 2 0 100ns 50ns 50ns 100ns 50ns 0 0} {/frequent 20 0 4 20ns 1ns 1ns 20ns 1ns 6 0} { 200 0 0 200ns 1ns 1ns 200ns 1ns 0 0}]")
 	expect(t, "period", result.Until.Sub(result.Since), "5m10s")
 	expect(t, "started later", result.StartedLater, "[n1]")
 }
@@ -184,7 +184,7 @@ func TestSumsRankByTheTimeAtTasks(t *testing.T) {
 		return replies[n.Index], nil
 	})
 
-	expect(t, "sums", result.Sums, "[{/slow 2 0 1 80ns 40ns 0s 50ns 50ns 0} {/shed 9 0 9 900ns 100ns 0s 0s 0s 0}]")
+	expect(t, "sums", result.Sums, "[{/slow 2 0 1 80ns 40ns 0s 50ns 50ns 0 0} {/shed 9 0 9 900ns 100ns 0s 0s 0s 0 0}]")
 }
 
 func TestThePeriodOfCuts(t *testing.T) {

@@ -97,6 +97,7 @@ function sumTable(by, sums) {
   return table(`${by}s`, sums, {
     Path: by === 'path' && key,
     Client: by === 'client' && key,
+    Revision: sums.some(s => s.Revision > 0) && (s => (s.Revision ? String(s.Revision) : muted('-'))),
     Requests: s => amount(s.Requests),
     Errors: s => amount(s.Errors),
     Overload: s => amount(s.Shed),
