@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/oneoff"
-	"skein/manager/api/route"
+	"skein/manager/demand"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 )
@@ -137,9 +136,8 @@ func surroundingsOf(tx store.ReadTx, svc *store.Service) surroundings {
 		}
 		found.revisions[other.Id] = other.Revision
 
-		// Two limited services before one database would end each other's ceilings with every try.
-		isLimited := slices.ContainsFunc(route.Of(other.Spec.Labels), func(r route.Route) bool { return r.MaxConcurrency > 0 })
-		if other.Id != svc.Id && !isLimited {
+		// Two limited services before one database would end each other's ceilings with every try. One with a learned limit makes no tries.
+		if other.Id != svc.Id && !demand.HasWrittenLimit(other.Spec.Labels) {
 			found.replicas[other.Id] = adjusted.Replicas(tx, other)
 		}
 	}

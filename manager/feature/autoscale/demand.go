@@ -1,20 +1,29 @@
 package autoscale
 
 import (
+	"fmt"
 	"time"
 
 	"skein/manager/api/route"
-	"skein/manager/feature/demand"
+	"skein/manager/demand"
 )
 
-// This file measures routes with max-concurrency. Their tasks never see more than they can take, so the demand shows only at the queue.
+// This file measures services behind a limit. Their tasks never see more than they can take, so the demand shows only at the queue.
 
-// maxSurplus times the replicas that would just keep up is the most that concurrency asks for while requests queue.
-const maxSurplus = 1.5
+const (
+	// maxSurplus times the replicas that would just keep up is the most that concurrency asks for while requests queue.
+	maxSurplus = 1.5
+	// multipleInBacklog stands in for the demand while the tasks work off the requests from before a learned limit.
+	multipleInBacklog = 2.0
+)
 
 // concurrency counts the open requests that need no place. For the others it takes how many would be open if none had to wait
 // (Little's law): the length of the queue says for how long replicas were too few, and not by how many.
 func (s *scaler) concurrency(counted route.Counters, window time.Duration, have int) signal {
+	if s.hasLearnedLimit(counted) {
+		return s.concurrencyUnderLearnedLimit()
+	}
+
 	unlimited := s.mean(func(r reading) float64 { return r.unlimited })
 	occupied := s.mean(func(r reading) float64 { return r.occupied })
 
@@ -41,9 +50,53 @@ func (s *scaler) concurrency(counted route.Counters, window time.Duration, have 
 	return sig.ofRoutes(unlimited / s.Concurrency)
 }
 
+func (s *scaler) hasLearnedLimit(counted route.Counters) bool {
+	return demand.LimitOf(s.labels, counted.LimitedArrivals > 0) == demand.Learned
+}
+
+// concurrencyUnderLearnedLimit counts the open requests, as without a limit. But the limit lets requests wait 2 seconds inside the app,
+// so one of 100 ms is open twenty times as long as it needs. They can keep replicas, but what the full tasks complete bounds the growth.
+func (s *scaler) concurrencyUnderLearnedLimit() signal {
+	sig := shared("concurrency", s.mean(func(r reading) float64 { return r.inFlight }), s.Concurrency, number)
+
+	counted, replicas := s.roundsWithQueue()
+	if replicas == 0 {
+		// The proxies' queue has gone, and the app's own follows within seconds. What was open until then is no load.
+		for _, r := range s.readings {
+			sig.least = min(sig.least, r.inFlight/s.Concurrency)
+		}
+		return sig
+	}
+
+	multiple := multipleInBacklog
+	if demand.HasDrained(counted) {
+		multiple = demand.MultipleUnderLearnedLimit(counted)
+	}
+	sig.least = min(sig.least, maxSurplus*multiple*replicas)
+	sig.Text += fmt.Sprintf("; page loads queue, and about %.1f replicas would keep up", multiple*replicas)
+	return sig
+}
+
+// roundsWithQueue returns the counts of the rounds that ended with a queue, and their mean number of replicas. That is 0 if there are none.
+func (s *scaler) roundsWithQueue() (counted route.Counters, replicas float64) {
+	rounds := 0.0
+	for i, r := range s.readings[1:] {
+		if r.queued > 0 {
+			counted = counted.Add(r.counted.Sub(s.readings[i].counted))
+			replicas += r.running
+			rounds++
+		}
+	}
+	return counted, replicas / max(rounds, 1)
+}
+
 // requests counts the arrivals, and those that refused visitors would have added.
 func (s *scaler) requests(counted route.Counters, window time.Duration) signal {
 	unsent := demand.Of(counted, s.traffic.Queued).Unsent
+	if s.hasLearnedLimit(counted) {
+		unsent = demand.UnsentUnderLearnedLimit(counted, s.traffic.Queued)
+	}
+
 	rate := (float64(counted.Arrivals) + unsent) / window.Seconds()
 	unlimited := (float64(counted.Arrivals) - float64(counted.LimitedArrivals)) / window.Seconds()
 

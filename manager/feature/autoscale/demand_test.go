@@ -84,7 +84,7 @@ func TestSpikeGetsEnoughReplicasAndNotTooMany(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, start of %v", c.name, start), func(t *testing.T) {
 				simulate(t, func(w *world) {
 					site := &limitedSite{world: w, workers: c.workers, places: c.nodes * c.limit}
-					w.put("web", routed+"autoscale.max=100 autoscale."+c.target)
+					w.put("web", limited+"autoscale.max=100 autoscale."+c.target)
 					site.visit(0.5, minute)
 					w.startTime = start
 
@@ -117,7 +117,7 @@ func TestLatencyFollowsAnOverloadedQueue(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			simulate(t, func(w *world) {
 				site := &limitedSite{world: w, workers: 10, places: 10}
-				w.put("web", routed+"autoscale.latency=500ms")
+				w.put("web", limited+"autoscale.latency=500ms")
 
 				site.visit(c.load, 10*minute)
 				w.quiet(func() { site.visit(c.load, 5*minute) })
@@ -151,7 +151,7 @@ func TestConcurrency(t *testing.T) {
 		{"nothing is completed", reading{occupied: 4, queued: 100}, none, 4, have},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var s scaler
+			s := scaler{labels: map[string]string{"skein.routes": "a.test:80", "skein.routes.max-concurrency": "4"}}
 			s.Concurrency = 1
 			s.traffic.Queued = int(c.open.queued)
 			for range smoothRounds {
@@ -167,7 +167,7 @@ func TestConcurrency(t *testing.T) {
 
 func TestHeldRequestsOfALimitedRouteKeepTheServiceAwake(t *testing.T) {
 	simulate(t, func(w *world) {
-		w.put("web", routed+"autoscale.min=0 autoscale.concurrency=3")
+		w.put("web", limited+"autoscale.min=0 autoscale.concurrency=3")
 		w.after(2*minute, 0, "")
 
 		w.traffic.Held = 50

@@ -32,6 +32,7 @@ const (
 // scaler chooses the replicas of one revision of a service.
 type scaler struct {
 	load.Autoscale
+	labels  map[string]string
 	routed  bool
 	traffic route.Traffic
 	metric  metricPoll
@@ -122,7 +123,7 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 	}
 	// The numbers that a growing step passes last too short to be measured.
 	isGrowing := want <= s.lastUp.to && o.now.After(s.lastUp.began) && o.now.Sub(s.lastUp.began) < stepPause
-	if want > have && have > 0 && !isGrowing && s.traffic.Total.LimitedArrivals > 0 {
+	if want > have && have > 0 && !isGrowing && s.hasTrials() {
 		s.trial.stepUpFrom(have, o.now)
 	}
 

@@ -17,9 +17,10 @@ import (
 const (
 	second, minute = time.Second, time.Minute
 
-	bounds = "autoscale.max=10 autoscale.cooldown=1m "
-	byCPU  = bounds + "autoscale.cpu=50% "
-	routed = bounds + "routes=shop.example.com routes.port=80 "
+	bounds  = "autoscale.max=10 autoscale.cooldown=1m "
+	byCPU   = bounds + "autoscale.cpu=50% "
+	routed  = bounds + "routes=shop.example.com routes.port=80 "
+	limited = routed + "routes.max-concurrency=4 "
 )
 
 // busy returns when web has four replicas for its load.

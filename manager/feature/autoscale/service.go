@@ -71,7 +71,7 @@ func (s *service) limitsOf(t store.TaskRef, spec *swarm.ServiceSpec, r adjusted.
 func (s *service) configure(tx store.ReadTx, svc *store.Service) {
 	s.scaler = nil
 	if policy, err := load.ParseAutoscale(svc.Spec.Labels); err == nil && load.Autoscaled(svc.Spec) {
-		s.scaler = &scaler{Autoscale: policy, routed: len(route.Of(svc.Spec.Labels)) > 0}
+		s.scaler = &scaler{Autoscale: policy, labels: svc.Spec.Labels, routed: len(route.Of(svc.Spec.Labels)) > 0}
 	}
 	policy, err := load.ParseResources(svc.Spec.Labels)
 	switch {

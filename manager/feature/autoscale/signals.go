@@ -9,7 +9,7 @@ import (
 
 	"skein/manager/api/load"
 	"skein/manager/api/route"
-	"skein/manager/feature/demand"
+	"skein/manager/demand"
 )
 
 const (
@@ -51,6 +51,7 @@ type reading struct {
 
 	unlimited        float64 // open requests of routes without max-concurrency, and open bodies that hold no place
 	occupied, queued float64 // of the other routes
+	inFlight         float64 // all open requests
 }
 
 // overload is the last time that latency was above its target.
@@ -75,6 +76,7 @@ func (s *scaler) signals(o *observation, have int) (list []signal) {
 		unlimited: float64(max(0, s.traffic.InFlight-s.traffic.LimitedInFlight) + s.traffic.OpenBodies),
 		occupied:  float64(s.traffic.Occupied),
 		queued:    float64(s.traffic.Queued),
+		inFlight:  float64(s.traffic.InFlight),
 	}
 	warm := 0
 	for _, t := range o.running {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/feature/demand"
+	"skein/manager/demand"
 	"skein/manager/store"
 )
 
@@ -41,6 +41,12 @@ type baseline struct {
 	isFinal  bool // added replicas run
 }
 
+// hasTrials is false under a learned limit. That moves by itself, and also begins for a slow outside API. So a probe would prove nothing,
+// and would take a third of the replicas from an overloaded service.
+func (s *scaler) hasTrials() bool {
+	return s.traffic.Total.LimitedArrivals > 0 && demand.HasWrittenLimit(s.labels)
+}
+
 func (t *trial) stepUpFrom(replicas int, now time.Time) {
 	t.baselines = append(t.baselines, baseline{replicas: replicas, at: now})
 }
@@ -63,7 +69,7 @@ func (s *scaler) followTrial(tx store.ReadTx, o *observation, have int) (verdict
 		t.endCeiling(o.now)
 	}
 
-	if s.traffic.Complete && s.traffic.Total.LimitedArrivals > 0 {
+	if s.traffic.Complete && s.hasTrials() {
 		t.add(s.readings[len(s.readings)-1])
 	} else {
 		t.readings = nil

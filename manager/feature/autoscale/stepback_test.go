@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	recipe       = routed + "autoscale.min=2 autoscale.max=10 autoscale.concurrency=3 "
+	recipe       = limited + "autoscale.min=2 autoscale.max=10 autoscale.concurrency=3 "
 	noHelp       = "more replicas did not help"
 	noBottleneck = 1000 // shared workers
 	seeds        = 2
@@ -72,8 +72,8 @@ func TestUsefulReplicasComeFastAndStay(t *testing.T) {
 		want     int
 	}{
 		{name: "concurrency", workers: 24, pageWork: second, labels: recipe, within: 10 * second, want: 6},
-		{name: "requests", workers: 24, pageWork: second, labels: routed + "autoscale.min=2 autoscale.requests=72", within: 20 * second, want: 6},
-		{name: "latency", workers: 12, pageWork: second, labels: routed + "autoscale.min=2 autoscale.latency=2s", within: 30 * second, want: 3},
+		{name: "requests", workers: 24, pageWork: second, labels: limited + "autoscale.min=2 autoscale.requests=72", within: 20 * second, want: 6},
+		{name: "latency", workers: 12, pageWork: second, labels: limited + "autoscale.min=2 autoscale.latency=2s", within: 30 * second, want: 3},
 		{name: "max is too low", workers: 80, pageWork: second, labels: recipe, within: 30 * second, want: 10},
 		{name: "few responses", workers: 80, pageWork: 5 * second, labels: recipe, within: 40 * second, want: 10},
 		{name: "a slow warm-up", workers: 60, pageWork: second, coldFor: minute, labels: recipe + "autoscale.warmup=1m", within: 30 * second, want: 10},

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api/route"
-	"skein/manager/feature/demand"
+	"skein/manager/demand"
 )
 
 // This file compares what a service has completed on its limited routes in two spans of time.
