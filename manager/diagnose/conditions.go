@@ -11,6 +11,8 @@ import (
 
 // checksOf names the checks that explain a condition, where that is not just the one named like its code.
 var checksOf = map[health.Code][]string{
+	health.Slow:         {"slow", "overloaded"},
+	health.Hangs:        {"hangs", "overloaded"},
 	health.Memory:       {"memory-kill", "out-of-memory"},
 	health.JobHangs:     {"cron-hangs"},
 	health.Unhealthy:    {"replicas-unhealthy"},

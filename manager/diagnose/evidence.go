@@ -107,7 +107,8 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 			effects = append(effects, f)
 		}
 	}
-	found = slices.Concat(found, s.compareBinds(inquiries, ailing), causes, s.checkPileUp(stalls && ailing), effects)
+	found = slices.Concat(found, s.compareBinds(inquiries, ailing), causes, s.checkPileUp(stalls && ailing))
+	found = s.withEffects(found, effects)
 	// No change of a service takes a node down, and no rollback brings one back.
 	if checkup.HasProblem(where(found, func(f Finding) bool { return f.Check != "node-down" })) {
 		found = append(found, s.lastChange()...)

@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
+	"skein/manager/demand"
 	"skein/runtime/reason"
 	"skein/runtime/shellquote"
 )
@@ -24,10 +25,8 @@ import (
 const (
 	// manyOpen requests at one replica are more than most servers have workers.
 	manyOpen = 10
-	// advisedLoad is the share of their capacity at which the advised replicas would run.
-	advisedLoad = 0.8
-	// maxGrowth bounds the advice for a service that completes next to nothing.
-	maxGrowth = 10
+	// unknownDemand stands in for a multiple that cannot be measured. With its headroom, it doubles the replicas.
+	unknownDemand = 1.6
 	// limitLabel sets max-concurrency for all routes of a service.
 	limitLabel = route.Label + ".max-concurrency"
 )
@@ -38,17 +37,27 @@ func (s *service) explainOverload(r health.Reason) Finding {
 
 	var fix Fix
 	switch {
-	case rates.Completed == 0 && rates.Unplaced > 0:
-		fix = s.addCapacity(2)
 	case rates.Unplaced > 0:
-		fix = s.addCapacity(rates.Demand / advisedLoad)
+		fix = s.meetDemand()
 	case rates.Arrivals > 0:
 		fix = fix.WithNote("No request was shed in the last seconds.")
 	}
 	return s.withLoad(problem(string(health.Overloaded), fix, "%s", r.Text), s.openRequests())
 }
 
-// checkPileUp finds overload on routes without a limit, where the queue is inside the app. Long polls and WebSockets are open requests
+// meetDemand is the fix for a service whose requests queue at the proxies.
+func (s *service) meetDemand() Fix {
+	multiple := s.health().Traffic.Rates.Demand
+	switch {
+	case multiple > 0:
+		return s.addCapacity(multiple)
+	case s.limit() == demand.Learned:
+		return Fix{}.WithNote("Skein holds page loads back while the app works off its backlog. Ask again in half a minute for the number of replicas that it needs.")
+	}
+	return s.addCapacity(unknownDemand)
+}
+
+// checkPileUp finds overload that sheds no request, where the queue is inside the app. Long polls and WebSockets are open requests
 // too, so their number only explains trouble that something else has shown.
 func (s *service) checkPileUp(stalls bool) []Finding {
 	judged := s.health()
@@ -60,30 +69,61 @@ func (s *service) checkPileUp(stalls bool) []Finding {
 		return nil
 	}
 
+	// A learned limit sheds nothing while visitors are patient, so its queue is the only sign then.
 	open := s.openRequests()
-	if open.InFlight-open.LimitedInFlight-open.Held < manyOpen*s.servingReplicas() {
+	queuesPageLoads := s.limit() == demand.Learned && open.Queued > 0
+	if !queuesPageLoads && open.InFlight-open.LimitedInFlight-open.Held < manyOpen*s.servingReplicas() {
 		return nil
 	}
 
-	// An app that works for clients who have left can do more than its responses show.
-	growth := 2.0
-	wasted := judged.Traffic.Errors + judged.Traffic.Statuses[route.ClientGone]
-	if rates.Responses > 0 && 10*wasted < judged.Traffic.Requests {
-		growth = rates.Arrivals / rates.Responses / advisedLoad
-	}
-
-	f := advice(string(health.Overloaded), s.addCapacity(growth), "it looks overloaded: requests pile up inside the app")
+	f := advice(string(health.Overloaded), s.relievePileUp(), "it looks overloaded: requests pile up inside the app")
 	if s.failsHealthChecks() {
 		f.Cause += ", and health checks fail behind them"
 	}
 	if judged.Has(health.Slow, health.Hangs, health.Requests, health.Unhealthy) {
 		f.Severity = checkup.Problem
 	}
+
+	if s.limit() == demand.Learned {
+		return []Finding{s.withLoad(f, open)}
+	}
 	return []Finding{s.withLoad(f, open), s.adviseLimit()}
 }
 
-func (s *service) hasLimit() bool {
-	return slices.ContainsFunc(route.Of(s.Spec.Labels), func(r route.Route) bool { return r.MaxConcurrency > 0 })
+func (s *service) relievePileUp() Fix {
+	if s.limit() == demand.Learned {
+		return s.meetDemand()
+	}
+
+	// An app that works for clients who have left can do more than its responses show.
+	seen := s.health().Traffic
+	wasted := seen.Errors + seen.Statuses[route.ClientGone]
+	if seen.Rates.Responses == 0 || 10*wasted >= seen.Requests {
+		return s.addCapacity(unknownDemand)
+	}
+	return s.addCapacity(seen.Rates.Arrivals / seen.Rates.Responses)
+}
+
+// withEffects appends what counts and test requests show. Of an overload, slow and lost requests are details, and no further problems.
+func (s *service) withEffects(found, effects []Finding) []Finding {
+	at := slices.IndexFunc(found, func(f Finding) bool { return f.Check == string(health.Overloaded) && f.Severity == checkup.Problem })
+	if at < 0 {
+		return slices.Concat(found, effects, s.checkLongPolls())
+	}
+
+	for _, f := range effects {
+		hasOwnFix := f.Fix.Command != "" || f.Fix.Note != ""
+		if slices.Contains([]string{string(health.Slow), string(health.Hangs), "probe"}, f.Check) && !hasOwnFix {
+			found[at] = found[at].With(f.Cause)
+		} else {
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+func (s *service) limit() demand.Limit {
+	return demand.LimitOf(s.Spec.Labels, s.health().Traffic.Rates.LimitedArrivals > 0)
 }
 
 // adviseLimit tells how to move the queue out of the app.
@@ -96,7 +136,7 @@ func (s *service) adviseLimit() Finding {
 	}
 
 	// The label would also limit the routes that were left out on purpose.
-	if s.hasLimit() {
+	if s.limit() == demand.Written {
 		return advice(check, Fix{}.WithNote("Set it on the busy route too, to %s.", workers), cause)
 	}
 
@@ -181,8 +221,8 @@ func (s *service) ceiling() int {
 	return orZero(status.Scaling).Ceiling
 }
 
-// scaleBy is the fix that multiplies the running replicas.
-func (s *service) scaleBy(growth float64) Fix {
+// scaleBy is the fix for a load that is a multiple of what the running replicas complete.
+func (s *service) scaleBy(multiple float64) Fix {
 	if known, isDatabase := knowndb.OfImage(orZero(s.Spec.TaskTemplate.ContainerSpec).Image); isDatabase {
 		return Fix{}.WithNote("It runs %s, whose replicas would not share their data. Give it more CPU or memory.", known.Name)
 	}
@@ -193,8 +233,7 @@ func (s *service) scaleBy(growth float64) Fix {
 		return Fix{}.WithNote("A global service gets more replicas only with more nodes.")
 	}
 
-	running := s.servingReplicas()
-	needed := max(running+1, int(math.Ceil(float64(running)*min(growth, maxGrowth))))
+	needed := demand.Replicas(s.servingReplicas(), multiple)
 	if wanted := int(orZero(s.Spec.Mode.Replicated.Replicas)); wanted >= needed {
 		return Fix{}.WithNote("Only %d of the %d replicas of %s run yet.", len(s.running), wanted, s.Spec.Name)
 	}

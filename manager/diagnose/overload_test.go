@@ -49,6 +49,7 @@ func TestOverloadIsExplained(t *testing.T) {
 		stalls  bool
 		check   reason.Check
 		max     string
+		limit   string
 		want    []string
 	}{
 		{name: "a queue sheds", code: health.Overloaded, traffic: shedding, open: queued,
@@ -61,13 +62,17 @@ func TestOverloadIsExplained(t *testing.T) {
 		{name: "only test requests show it yet", traffic: behind, open: many, stalls: true, want: []string{checkup.Advice}},
 		{name: "a health check waits", traffic: behind, open: many, check: reason.CheckFailing, want: []string{"health checks fail"}},
 		{name: "slow with few requests", code: health.Slow, traffic: steady, open: route.Traffic{InFlight: 3}},
-		{name: "hangs behind a limit", code: health.Hangs, traffic: shedding, open: queued},
+		{name: "hangs behind a limit", code: health.Hangs, traffic: shedding, open: queued, limit: "4"},
 		{name: "long polls", traffic: abandoned, open: many},
 		{name: "WebSockets and a slow home page", traffic: steady, open: many, stalls: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			judged := health.Service{Traffic: c.traffic, Reasons: []health.Reason{{Code: c.code}}}
 			s := loadedService(t, judged, c.open, map[string]string{"skein.autoscale.max": c.max})
+			if c.limit != "" {
+				s.Spec.Labels[route.Label] = "a.test:80"
+				s.Spec.Labels[limitLabel] = c.limit
+			}
 			s.running[0].Status.State = swarm.TaskStateRunning
 			s.running[0].DesiredState = swarm.TaskStateRunning
 			s.running[0].Reason = reason.Reason{Code: reason.CheckFails, Check: c.check}
@@ -82,6 +87,50 @@ func TestOverloadIsExplained(t *testing.T) {
 				if got := fmt.Sprintf("%+v", all); !strings.Contains(got, want) {
 					t.Errorf("want %q in %s", want, got)
 				}
+			}
+		})
+	}
+}
+
+func TestOverloadIsOneProblem(t *testing.T) {
+	gaveUp := map[int]uint64{route.ClientGone: 50}
+	learned := func(unplaced, multiple float64) health.Rates {
+		return health.Rates{Arrivals: 24, Responses: 8, LimitedArrivals: 24, Completed: 1, Unplaced: unplaced, Demand: multiple}
+	}
+	queued := route.Traffic{InFlight: 120, QueueState: route.QueueState{Queued: 60, LimitedInFlight: 120}}
+
+	for _, c := range []struct {
+		name     string
+		code     health.Code
+		rates    health.Rates
+		open     route.Traffic
+		problems int
+		says     string
+		omits    []string
+	}{
+		{name: "a learned limit sheds", code: health.Overloaded, rates: learned(16, 3), open: queued, problems: 1, says: "skein scale web=8", omits: []string{"max-concurrency"}},
+		{name: "the backlog drains", code: health.Overloaded, rates: learned(16, 0), open: queued, problems: 1, says: "backlog", omits: []string{"max-concurrency", "skein scale"}},
+		{name: "visitors are patient", code: health.Slow, rates: learned(0, 3), open: queued, problems: 1, says: "skein scale web=8", omits: []string{"max-concurrency", "Long polls end"}},
+		{name: "no limit is learned", code: health.Slow, rates: health.Rates{Arrivals: 24}, open: route.Traffic{InFlight: 120}, problems: 1, says: "max-concurrency", omits: []string{"Long polls end"}},
+		{name: "slow without overload", code: health.Slow, rates: health.Rates{Arrivals: 1}, problems: 3, says: "Long polls end", omits: []string{"overloaded"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			reasons := []health.Reason{{Code: c.code, State: health.Degraded}}
+			judged := health.Service{Name: "web", Reasons: reasons, Traffic: health.Traffic{Requests: 100, Statuses: gaveUp, Rates: c.rates}}
+			s := loadedService(t, judged, c.open, map[string]string{"skein.routes": "a.test:80"})
+
+			known := s.checkHealth(nil)
+			causes := where(known, func(f Finding) bool { return f.Check == string(health.Overloaded) })
+			effects := where(known, func(f Finding) bool { return f.Check != string(health.Overloaded) })
+			effects = append(effects, problem("probe", Fix{}, "2 of 2 test requests got no answer"))
+
+			found := s.withEffects(append(causes, s.checkPileUp(true)...), effects)
+			found = withConditions(about("service web", found...), conditionsOfService(judged))
+
+			got := fmt.Sprintf("%+v", found)
+			problems := where(found, func(f Finding) bool { return f.Severity == checkup.Problem })
+			if len(problems) != c.problems || !strings.Contains(got, c.says) || !strings.Contains(got, "got no answer") || containsAny(got, c.omits...) {
+				t.Errorf("want %d problems with %q, and without %q: %s", c.problems, c.says, c.omits, got)
 			}
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/knowndb"
 	"skein/manager/api/knownport"
+	"skein/manager/demand"
 )
 
 // This file finds the service that an overloaded one waits for, as nginx waits for php-fpm.
@@ -84,19 +85,19 @@ func (s *service) keepsOwnData(peer *service, port uint16) bool {
 	})
 }
 
-// addCapacity is the fix that multiplies the replicas of the service that does the work.
-func (s *service) addCapacity(growth float64) Fix {
+// addCapacity is scaleBy for the service that does the work.
+func (s *service) addCapacity(multiple float64) Fix {
 	if s.upstream == nil {
-		return s.scaleBy(growth)
+		return s.scaleBy(multiple)
 	}
 
 	name := s.upstream.Spec.Name
 	if s.upstream.keepsData {
-		return s.scaleBy(growth).WithNote("First see whether %s is busy: skein top. It keeps data, so give it more CPU, memory or workers, and no replicas.", name)
+		return s.scaleBy(multiple).WithNote("First see whether %s is busy: skein top. It keeps data, so give it more CPU, memory or workers, and no replicas.", name)
 	}
 
-	fix := s.upstream.scaleBy(growth)
-	if s.hasLimit() {
+	fix := s.upstream.scaleBy(multiple)
+	if s.limit() == demand.Written {
 		fix = fix.WithNote("Then raise the max-concurrency of %s by the same factor.", s.Spec.Name)
 	}
 	return fix.WithNote("Replicas of %s help only if %s has idle workers.", s.Spec.Name, name)

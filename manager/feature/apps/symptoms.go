@@ -88,6 +88,12 @@ func (v *verdict) limits(c route.Counters) {
 	}
 }
 
+// hangs reports whether clients give up, and a second witness shows that those are no long polls.
+func (s site) hangs(c route.Counters) bool {
+	hasSymptom := s.symptom == health.Hangs && answers.SymptomOf(c) == health.Hangs
+	return hasSymptom && (s.confirmed() || s.sudden && answers.NearlyAll(c.GaveUp, c))
+}
+
 // symptom makes a condition of a site's symptom, if the evidence is there.
 func (v *verdict) symptom(s site, c route.Counters) {
 	symptom := answers.SymptomOf(c)
@@ -98,11 +104,10 @@ func (v *verdict) symptom(s site, c route.Counters) {
 		v.doubt(symptom)
 		return
 	}
-	nearlyAllLeft := answers.NearlyAll(c.GaveUp, c)
 	switch {
-	case symptom == health.Hangs && v.Has(health.Overloaded) && !nearlyAllLeft:
-		// Clients have spent their patience in the queue, and the others are served.
-	case symptom == health.Hangs && (s.confirmed() || s.sudden && nearlyAllLeft):
+	case v.Has(health.Overloaded) && (symptom == health.Hangs || symptom == health.Slow):
+		// They follow from the overload: clients spend their patience in the queue, and a learned limit lets each request take 2 seconds.
+	case s.hangs(c):
 		v.add(health.Down, symptom, "requests hang: %d of the last %d clients gave up waiting", c.GaveUp, c.Requests)
 	case symptom == health.RedirectLoop && s.confirmed():
 		v.add(health.Down, symptom, "redirect loop: %d of the last %d requests were redirected, and a test request never reaches a page", c.Redirects, c.Requests)
