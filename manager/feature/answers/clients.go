@@ -71,7 +71,9 @@ func (r *review) mayBeDownForClients() bool {
 	}
 
 	if !r.before.hasSteadyTraffic() {
-		return NearlyAll(recent.Errors, recent) && !r.passesSomeTest()
+		// A quiet site that gets a flood of visitors with its release sheds nearly all of them, and serves as many as it can.
+		onlySheds := queue.isNew() && queue.isOverloaded(&queue.next) && failsLikeAStart(recent) && Good(recent) > 0
+		return NearlyAll(recent.Errors, recent) && !r.passesSomeTest() && !onlySheds
 	}
 	// The span must be long enough for the usual clients to have come. Those that old tasks have served are missing from it.
 	span := max(2*route.ReportBusy, time.Duration(Fewest/r.before.GoodPerSecond*float64(time.Second)))

@@ -103,3 +103,22 @@ func (r *review) answersNoneWell() bool {
 	lastFailed := r.samples().lastTime(servesNone)
 	return r.mayBeDownForClients() && lastFailed.Equal(lastTried) && r.now.Sub(lastTried) < retryClients
 }
+
+// checkFullLoad waits for a version that has needed a learned limit, and has recovered while recalled tasks took a part of its load.
+// It has yet to show that it serves as many clients by itself as the site did before.
+func (r *review) checkFullLoad() finding {
+	if !r.clients.overload.hasNeededLimit || !r.allLive || r.now.Sub(r.clearedAt) >= patience {
+		return finding{}
+	}
+
+	served := Good(r.clients.Samples.after(r.now.Add(-throughputWindow)).sum().New)
+	if float64(served) >= (1-leastLoss)*r.before.GoodPerSecond*throughputWindow.Seconds() {
+		return finding{}
+	}
+
+	// A version that carries half of the load passes each comparison. So the old tasks must go in the end, and lastingCheck decides.
+	if r.now.Sub(r.readySince) >= maxWait {
+		return finding{kind: unheard, holds: map[*store.Service]hold{r.svc: {}}}
+	}
+	return r.waits(unheard, "", nil)
+}

@@ -245,7 +245,7 @@ func (r *review) notes() []string {
 	switch {
 	case r.hadErrors:
 		const text = "%d of %d requests to %s failed during this change%s. Check it with: skein logs %[3]s"
-		return []string{fmt.Sprintf(text, total.Failed, total.Requests, r.svc.Name, r.failedPaths())}
+		return []string{fmt.Sprintf(text, total.Failed, total.Requests, r.svc.Name, r.failedPaths()+r.clients.ExplainShedding())}
 	case replaced && total.Requests == 0 && !isTested:
 		return []string{"Did not compare the error rate of " + r.svc.Name + ": no request has reached the new version"}
 	}

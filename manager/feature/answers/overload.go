@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"skein/manager/api/route"
-	"skein/manager/feature/demand"
+	"skein/manager/demand"
 )
 
-// This file tells overload from a bad release on routes with max-concurrency. Both make the queue shed requests. Those count as errors
-// of the new version only while it hangs, or is much slower than the old one.
+// This file tells overload from a bad release behind a limit. Both make the queue shed requests. Those count as errors of the new
+// version only while it hangs, is much slower than the old one, or has made the proxies learn a limit that the site did not need before.
 
 const (
 	// shortestHang is for how long a version must shed requests without completing one.
@@ -26,6 +26,10 @@ type overload struct {
 	old, next throughput
 	// wasCollapsed says that tasks may still be working off requests from before the change, which looks like a hang.
 	wasCollapsed bool
+	// mayLearn says that no route has max-concurrency, so that only a learned limit can shed. wasOverloaded is Before.Overloaded.
+	mayLearn, wasOverloaded bool
+	// hasNeededLimit says that requests were shed while isNew held.
+	hasNeededLimit bool
 
 	now       time.Time
 	hasQueue  bool
@@ -38,6 +42,17 @@ type overload struct {
 	// cause says why unplaced requests were last counted, at the time lastCounted.
 	cause       string
 	lastCounted time.Time
+}
+
+// IsOverloaded reports whether a limit, written or learned, keeps requests from the given revisions at the moment.
+func IsOverloaded(traffic route.Traffic, revisions []uint64) bool {
+	return traffic.Queued > 0 || Lately(traffic, revisions).Unplaced() > 0
+}
+
+// SetLimit tells the series how to read shed requests: by the service's labels, and by IsOverloaded from before the change.
+func (s *Series) SetLimit(labels map[string]string, wasOverloaded bool) {
+	s.overload.mayLearn = !demand.HasWrittenLimit(labels)
+	s.overload.wasOverloaded = wasOverloaded
 }
 
 // hangTime allows for an app whose requests always take long.
@@ -58,22 +73,26 @@ func (o *overload) judge(counted Sample, traffic route.Traffic, old, next Versio
 	o.trackSlowness(old, counted.New)
 
 	judged := Sample{At: o.now, Old: attemptsOf(counted.Old), New: attemptsOf(counted.New)}
-	switch {
-	case counted.New.Unplaced() == 0:
+	if counted.New.Unplaced() == 0 {
 		return judged
+	}
+
+	o.hasNeededLimit = o.hasNeededLimit || o.isNew()
+	switch {
 	case o.hangs():
 		o.cause = "the tasks complete none"
 	case o.staysSlower():
-		const text = "the new version takes %v for one, and the old version %v"
-		o.cause = fmt.Sprintf(text, o.next.typicalTime().Round(time.Millisecond), sumCompletions(o.old.latest).meanTime().Round(time.Millisecond))
-
-		// The assets of the few pages that it serves would otherwise outnumber the visitors whom it refuses.
-		if unsent := unsentPerUnplaced(traffic.Total); unsent > 0 {
-			counted.New.Shed += unsent * counted.New.Unplaced()
-			o.cause += fmt.Sprintf(" (each counts as a page of %d requests)", 1+unsent)
-		}
+		o.cause = o.describeSlowness()
+	case o.isNew():
+		o.cause = "the service has become overloaded during this change"
 	default:
 		return judged
+	}
+
+	// The assets of the few pages that it serves would otherwise outnumber the visitors whom it refuses.
+	if unsent := o.unsentPerUnplaced(traffic.Total); unsent > 0 && !o.hangs() {
+		counted.New.Shed += unsent * counted.New.Unplaced()
+		o.cause += fmt.Sprintf(" (each counts as a page of %d requests)", 1+unsent)
 	}
 
 	o.lastCounted = o.now
@@ -81,9 +100,29 @@ func (o *overload) judge(counted Sample, traffic route.Traffic, old, next Versio
 	return judged
 }
 
+// isNew reports whether the new version alone needs a learned limit that the site did not need before. Without that limit, its
+// visitors would have given up, and counted as errors. If the old version sheds too, the cause is the traffic or something shared.
+func (o *overload) isNew() bool {
+	return o.mayLearn && !o.wasOverloaded && !o.wasCollapsed && !o.old.isShedding(o.now)
+}
+
+func (o *overload) describeSlowness() string {
+	if o.mayLearn {
+		const text = "a task of the new version completes %.1f page loads a second, and one of the old version %.1f"
+		return fmt.Sprintf(text, o.next.rate(o.now), o.old.capacity(o.now))
+	}
+
+	const text = "the new version takes %v for one, and the old version %v"
+	return fmt.Sprintf(text, o.next.typicalTime().Round(time.Millisecond), sumCompletions(o.old.latest).meanTime().Round(time.Millisecond))
+}
+
 // unsentPerUnplaced returns how many further requests a service has lost with each one that got no place.
-func unsentPerUnplaced(total route.Counters) uint64 {
-	return uint64(demand.Of(total, 0).Unsent) / max(total.Unplaced(), 1)
+func (o *overload) unsentPerUnplaced(total route.Counters) uint64 {
+	unsent := demand.Of(total, 0).Unsent
+	if o.mayLearn {
+		unsent = demand.UnsentUnderLearnedLimit(total, 0)
+	}
+	return uint64(unsent) / max(total.Unplaced(), 1)
 }
 
 func (o *overload) trackHang() {
@@ -99,18 +138,25 @@ func (o *overload) trackHang() {
 }
 
 func (o *overload) trackSlowness(old Version, counted route.Counters) {
-	usual := sumCompletions(o.old.latest)
-	takesLonger := usual.count >= Fewest && o.next.typicalTime() > slowFactor*usual.meanTime()
-
-	// A good task with more places than workers also takes longer when it is full. But it then completes as much as any.
-	completesFewer := o.next.rate(o.now) < slowShare*o.old.bestRate
-
-	o.isSlower = old.Tasks > 0 && takesLonger && completesFewer
+	o.isSlower = old.Tasks > 0 && sumCompletions(o.old.latest).count >= Fewest && o.looksSlower()
 	if !o.isSlower {
 		o.slowerSince = time.Time{}
 	} else if counted.Unplaced() > 0 {
 		o.slowerSince = cmp.Or(o.slowerSince, o.now)
 	}
+}
+
+func (o *overload) looksSlower() bool {
+	// A learned limit makes the requests of any full version take 2 seconds, so only their number tells.
+	if o.mayLearn {
+		return o.next.isShedding(o.now) && slowFactor*o.next.rate(o.now) < o.old.capacity(o.now)
+	}
+
+	takesLonger := o.next.typicalTime() > slowFactor*sumCompletions(o.old.latest).meanTime()
+
+	// A good task with more places than workers also takes longer when it is full. But it then completes as much as any.
+	completesFewer := o.next.rate(o.now) < slowShare*o.old.bestRate
+	return takesLonger && completesFewer
 }
 
 func (o *overload) hangs() bool { return o.next.stuckFor() >= o.hangAfter }
@@ -160,20 +206,31 @@ func attemptsOf(c route.Counters) route.Counters {
 
 // unplacedAsErrors also gives a 503 to a client that has left. Otherwise max-errors would miss a hang behind a long queue-timeout.
 func unplacedAsErrors(c route.Counters) route.Counters {
-	failed := route.Counters{Requests: c.Unplaced(), Errors: c.Unplaced()}
+	return route.Counters{Requests: c.Unplaced(), Errors: c.Unplaced(), Statuses: repeatStatus(http.StatusServiceUnavailable, c.Unplaced())}
+}
 
-	failed.Statuses.Observe(http.StatusServiceUnavailable)
-	for i := range failed.Statuses {
-		failed.Statuses[i] *= c.Unplaced()
+func unplacedAsGivenUp(c route.Counters) route.Counters {
+	return route.Counters{Requests: c.Unplaced(), GaveUp: c.Unplaced(), Statuses: repeatStatus(route.ClientGone, c.Unplaced())}
+}
+
+func repeatStatus(status int, times uint64) (statuses route.Statuses) {
+	statuses.Observe(status)
+	for i := range statuses {
+		statuses[i] *= times
 	}
-	return failed
+	return statuses
 }
 
 // countsBefore returns the latest counts of a site, in which one that hangs behind its queue shows as down.
-func countsBefore(traffic route.Traffic, revisions []uint64, now time.Time) route.Counters {
+func countsBefore(traffic route.Traffic, labels map[string]string, revisions []uint64, now time.Time) route.Counters {
 	lately := Lately(traffic, revisions)
-	if lately.Completed == 0 && spanOfLately(traffic, now) >= hangTime(traffic) {
-		return lately.Add(unplacedAsErrors(lately))
+	if lately.Completed > 0 || spanOfLately(traffic, now) < hangTime(traffic) {
+		return lately
 	}
-	return lately
+
+	// A learned limit always begins with a backlog. The site must look collapsed then, as it did a moment earlier: see keepsCollapsedTasks.
+	if !demand.HasWrittenLimit(labels) {
+		return lately.Add(unplacedAsGivenUp(lately))
+	}
+	return lately.Add(unplacedAsErrors(lately))
 }

@@ -108,8 +108,10 @@ func (r *review) readCounts() {
 	}
 
 	wasCollapsed := r.keepsCollapsedTasks()
-	r.clients.overload.wasCollapsed = wasCollapsed
-	r.allClients.overload.wasCollapsed = wasCollapsed
+	for _, series := range []*Series{&r.clients, &r.allClients} {
+		series.overload.wasCollapsed = wasCollapsed
+		series.SetLimit(r.svc.Spec.Labels, r.before.Overloaded)
+	}
 
 	everyVersion := Version{Revisions: slices.Collect(maps.Keys(r.traffic.Revisions))}
 	r.clients.Read(r.traffic, r.old, r.next, r.now)
@@ -139,6 +141,9 @@ func (r *review) checkOwnResponses() finding {
 		return found
 	}
 	if found := r.lasting.run(r); found.kind != noObjection {
+		return found
+	}
+	if found := r.checkFullLoad(); found.kind != noObjection {
 		return found
 	}
 

@@ -181,12 +181,16 @@ func (r *review) counts(s streak) bool {
 // a slow route, has the task's extra place.
 func (r *review) mayHaveQueued(s streak) bool {
 	queue := &r.clients.overload
-	looksUnplaced := SymptomOfTest(s.answer) == health.Hangs || s.answer.Status == http.StatusServiceUnavailable
+	timedOut := SymptomOfTest(s.answer) == health.Hangs
+	looksUnplaced := s.hasQueue && (timedOut || s.answer.Status == http.StatusServiceUnavailable)
+
+	// A learned limit holds no test request, but keeps a queue inside the app. That is no excuse if the change has caused it.
+	waitedInApp := queue.mayLearn && queue.wasOverloaded && timedOut
 
 	// This needs no old version, which is gone once a canary is promoted.
 	failsWithoutWaiting := sumCompletions(queue.next.latest).meanTime() >= diagnose.TestTimeout
 	isNormal := !queue.isSlower && !failsWithoutWaiting
-	return s.hasQueue && looksUnplaced && queue.isOverloaded(&queue.next) && isNormal
+	return (looksUnplaced || waitedInApp) && queue.isOverloaded(&queue.next) && isNormal
 }
 
 // failingRoutes returns the sorted names of the routes on which the new version keeps failing test requests.

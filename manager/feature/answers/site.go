@@ -42,6 +42,8 @@ type Before struct {
 	Down          bool     `json:",omitempty"`
 	// NodesDown says that it was Down because all its tasks were on nodes that were.
 	NodesDown bool `json:",omitempty"`
+	// Overloaded says that a limit kept requests waiting. If none did, the change answers for what a learned limit sheds later.
+	Overloaded bool `json:",omitempty"`
 }
 
 // Fault is why a change must not succeed.
@@ -154,7 +156,7 @@ func (s *Site) Open(tx store.ReadTx, stack string, now time.Time) *Record {
 			continue
 		}
 		traffic := s.traffic[svc.Id]
-		lately := countsBefore(traffic, serving.Revisions, now)
+		lately := countsBefore(traffic, svc.Spec.Labels, serving.Revisions, now)
 		span := spanOfLately(traffic, now)
 		rec.Services[svc.Name] = Before{
 			Old:           serving.Revisions,
@@ -162,6 +164,7 @@ func (s *Site) Open(tx store.ReadTx, stack string, now time.Time) *Record {
 			Clients:       CountOf(lately),
 			GoodPerSecond: float64(Good(lately)) / span.Seconds(),
 			Down:          FailsEverybody(lately),
+			Overloaded:    IsOverloaded(traffic, serving.Revisions),
 		}
 		s.testBefore(tx, svc, rec.Services[svc.Name])
 	}
@@ -183,6 +186,7 @@ func (s *Site) LeaveOutFailedChange(tx store.ReadTx, rec, failed *Record, undone
 
 		before.Clients = earlier.Clients
 		before.GoodPerSecond = earlier.GoodPerSecond
+		before.Overloaded = earlier.Overloaded
 		rec.Services[name] = before
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"skein/manager/api/route"
 )
 
-// This file measures what one version completes on routes with max-concurrency.
+// This file measures what one version completes behind a limit.
 
 // throughputWindow is the time over which rates and mean times are taken.
 const throughputWindow = 10 * time.Second
@@ -42,6 +42,8 @@ type throughput struct {
 	bestRate float64
 
 	lastCompleted, lastUnplaced time.Time
+	// servesSince is the time of the first response after the last pause.
+	servesSince time.Time
 	// stuckSince is the time of the first unplaced request since the last response; zero if there is none.
 	stuckSince time.Time
 }
@@ -61,6 +63,9 @@ func (t *throughput) add(c route.Counters, tasks int, now time.Time) {
 		return
 	}
 
+	if now.Sub(t.lastCompleted) >= shortestHang {
+		t.servesSince = now
+	}
 	t.lastCompleted = now
 	t.stuckSince = time.Time{}
 
@@ -75,14 +80,25 @@ func (t *throughput) add(c route.Counters, tasks int, now time.Time) {
 }
 
 // rate returns the responses of one task in a second.
-func (t *throughput) rate(now time.Time) float64 {
+func (t *throughput) rate(now time.Time) float64 { return t.rateWithin(throughputWindow, now) }
+
+func (t *throughput) rateWithin(span time.Duration, now time.Time) float64 {
 	perTask := 0.0
 	for _, reading := range t.latest {
-		if now.Sub(reading.at) < throughputWindow {
+		if now.Sub(reading.at) < span {
 			perTask += reading.perTask
 		}
 	}
-	return perTask / throughputWindow.Seconds()
+	return perTask / span.Seconds()
+}
+
+// capacity returns the responses that one task can give in a second. A version that sheds shows that itself, and it may be less than
+// its best rate, as when the database has slowed down. Old tasks that have just been recalled have not served for a whole window.
+func (t *throughput) capacity(now time.Time) float64 {
+	if !t.isShedding(now) {
+		return t.bestRate
+	}
+	return t.rateWithin(min(now.Sub(t.servesSince)+route.ReportBusy, throughputWindow), now)
 }
 
 // typicalTime is the mean time at the task without the slowest reading, so that one slow request does not decide it.

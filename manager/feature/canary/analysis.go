@@ -69,6 +69,8 @@ type observation struct {
 	recent  []sample  // those of the window
 	blocked time.Time // since when it waits for tasks or requests; zero: it does not
 
+	wasOverloaded bool // before the first step
+
 	baseline     answers.Count // of the old version before the step
 	answers      answers.Series
 	literal      bool      // the user has set max-errors

@@ -70,7 +70,8 @@ func (c *Controller) look(tx store.ReadTx, id string, traffic route.Traffic, now
 	before := doc.Value
 	s, at := sampleOf(traffic, before, now), step{before.Started.UnixNano(), before.Target, before.Percent}
 	if o := c.seen[id]; o == nil || o.step != at {
-		c.seen[id] = &observation{step: at, first: s, baseline: answers.CountOf(answers.Lately(traffic, before.Old))}
+		baseline := answers.CountOf(answers.Lately(traffic, before.Old))
+		c.seen[id] = &observation{step: at, first: s, baseline: baseline, wasOverloaded: wasOverloaded(o, before, traffic)}
 	}
 	c.seen[id].add(s)
 	c.seen[id].literal = rollout.HasMaxErrors(svc.Spec.Labels, set)

@@ -23,6 +23,7 @@ const (
 
 func (o *observation) readAnswers(tx store.ReadTx, svc *store.Service, state canarystate.State, traffic route.Traffic, now time.Time) {
 	next := versionOf(tx, svc, state.New)
+	o.answers.SetLimit(svc.Spec.Labels, o.wasOverloaded)
 	o.answers.Read(traffic, versionOf(tx, svc, state.Old), next, now)
 
 	o.heard = now.Add(-traffic.Silence)
@@ -38,6 +39,16 @@ func (o *observation) readAnswers(tx store.ReadTx, svc *store.Service, state can
 	if warm := next.LastStart.Add(grace + route.ReportBusy); warm.After(o.settled) {
 		o.settled = warm
 	}
+}
+
+// wasOverloaded reports whether a limit kept requests waiting when the canary began. The observation of the last step may be nil.
+func wasOverloaded(last *observation, state canarystate.State, traffic route.Traffic) bool {
+	if last != nil && last.step.started == state.Started.UnixNano() {
+		return last.wasOverloaded
+	}
+
+	// A new leader cannot tell, and must not abort a good version for an overload that is older.
+	return traffic.Since.After(state.Started) || answers.IsOverloaded(traffic, state.Old)
 }
 
 // versionOf keeps the revisions that have no serving task at the moment, since their requests count too.

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -18,14 +19,15 @@ const (
 	ticksInReport = int(route.ReportBusy / queueTick)
 )
 
-// queueingProxies have places and a queue, if the first route of the service web has max-concurrency. Unlike plain proxies, they count a
-// request only when it ends.
+// queueingProxies have places and a queue, if the first route of the service web has max-concurrency or they have learned a limit.
+// Unlike plain proxies, they count a request only when it ends.
 type queueingProxies struct {
 	*proxies
 	visitors []client
 	// workers is how many requests a task works on at once; 0: all. The others wait inside the app.
 	workers    int
 	workerFree map[string][]time.Time // by task
+	learned    *learnedLimit          // nil: they learn none
 
 	waiting, placed []*openRequest
 	taken           map[placeKey]int
@@ -43,6 +45,7 @@ type openRequest struct {
 	revision        uint64   // that it has drawn
 	status          chan int // of a test request
 	isOver          bool     // for its client
+	metLimit        bool     // a learned one, when it arrived
 
 	place       placeKey
 	isLimited   bool
@@ -118,10 +121,16 @@ func (q *queueingProxies) step(tx store.ReadTx) {
 
 	// Under overload, only the first requests of a tick get a place.
 	for _, i := range q.random.Perm(len(arrivals)) {
-		q.waiting = append(q.waiting, arrivals[i])
+		q.arrive(arrivals[i])
 	}
 
-	to := route.OfSpec(tx.ServiceByName("shop_web").Spec)[0]
+	spec := tx.ServiceByName("shop_web").Spec
+	to := route.OfSpec(spec)[0]
+	if q.learned != nil {
+		q.steer(route.MayLearnLimit(spec.Labels), tasks)
+		to.QueueTimeout = cmp.Or(q.learned.queueTimeout(), to.QueueTimeout)
+	}
+
 	split := splitOf(tx, tasks[0].ServiceID)
 	q.waiting = slices.DeleteFunc(q.waiting, func(r *openRequest) bool {
 		q.drawVersion(r, tasks, split)
@@ -174,6 +183,12 @@ func (q *queueingProxies) takePlace(tx store.ReadTx, r *openRequest, tasks []*st
 	r.place = placeKey{task: emptiest.ID, isExtra: r.isTest && q.taken[placeKey{emptiest.ID, true}] == 0}
 	if r.isLimited && q.taken[r.place] >= to.MaxConcurrency {
 		return false
+	}
+	if r.metLimit {
+		r.isLimited = true
+		if !q.admits(emptiest.ID) {
+			return false
+		}
 	}
 
 	q.taken[r.place]++
@@ -235,9 +250,13 @@ func (q *queueingProxies) endForClient(r *openRequest, status int) {
 	var attempt route.Counters
 	attempt.Observe(status, time.Since(r.began), r.path == "/")
 	q.record(r, attempt)
+	q.followPage(r, status)
 }
 
 func (q *queueingProxies) record(r *openRequest, c route.Counters) {
+	if r.metLimit {
+		c.Lanes[route.LaneNavigation] = route.LaneCounters{Unplaced: c.Unplaced(), Completed: c.Completed, TaskMicros: c.TaskMicros}
+	}
 	q.unreported[r.revision] = q.unreported[r.revision].Add(c)
 }
 
@@ -247,6 +266,9 @@ func (q *queueingProxies) report() {
 		q.counted.Total = q.counted.Total.Add(c)
 	}
 	clear(q.unreported)
+	if q.learned != nil {
+		q.moveEarlier()
+	}
 
 	q.counted.Queued = len(q.waiting)
 }
