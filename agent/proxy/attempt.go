@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/agent/proxy/lasting"
+	"skein/agent/proxy/learned"
 	"skein/agent/proxy/queue"
 )
 
@@ -16,9 +17,10 @@ type attempt struct {
 	x     *exchange
 	task  *backend
 	began time.Time
+	side  learned.Side // of the task; only set for a page load that needs a place
 
 	isOpen   bool            // it counts in task.open
-	placed   *placedCall     // nil: the route has no max-concurrency
+	placed   *placedCall     // nil: it needs no place
 	stream   *lasting.Stream // nil: it does not count in task.streams
 	response *http.Response  // nil until its header has been counted
 
@@ -26,7 +28,7 @@ type attempt struct {
 	isOpenBody bool // it counts in traffic.openBodies
 }
 
-// try sends the request to one task. The place is nil on a route without a limit. After a success, the attempt lasts until x.finish.
+// try sends the request to one task. The place is nil if it needs none. After a success, the attempt lasts until x.finish.
 func (x *exchange) try(out *http.Request, b *backend, place *queue.Place, wasHeld bool) (err error) {
 	out.URL.Host = b.host
 	out.Trailer = x.in.Trailer // a clone of the trailer would stay empty
@@ -50,6 +52,9 @@ func (x *exchange) beginAttempt(b *backend) *attempt {
 	x.attempt = &attempt{x: x, task: b, began: time.Now(), isOpen: true}
 	x.backend = b
 	x.movesTo = nil
+	if x.page.NeedsPlace {
+		x.attempt.side = x.sideOf(x.to, b)
+	}
 
 	b.open.Add(1)
 	if x.wantsStream {
@@ -71,10 +76,16 @@ func (x *exchange) endAttempt() {
 
 // send returns when the task has sent a header, or the client has left.
 func (a *attempt) send(out *http.Request, place *queue.Place) (*http.Response, error) {
-	if place == nil {
-		return a.x.transport(out, a.task).RoundTrip(out)
+	if place != nil {
+		return a.sendPlaced(out, place)
 	}
-	return a.sendPlaced(out, place)
+
+	response, err := a.x.transport(out, a.task).RoundTrip(out)
+	a.tellLimit(false, response, err)
+	if err == nil && a.x.metLearnedLimit {
+		a.countWithoutPlace()
+	}
+	return response, err
 }
 
 // countHeader records the status and the latency, for the task's ejection and for its revision.

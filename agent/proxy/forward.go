@@ -85,7 +85,11 @@ type exchange struct {
 	atTask      time.Duration // of the attempts that have ended
 	brokeOff    bool          // the task has sent only a part of the response's body
 
-	// On a route with max-concurrency.
+	page              pageLoad
+	metLearnedLimit   bool     // its service had one when it arrived
+	limitedInFlightOf *traffic // where it counts in limitedInFlight; nil: nowhere
+
+	// Under a limit, written or learned.
 	lane      route.Lane
 	queuedAt  time.Time     // when it began to wait
 	queuedFor time.Duration // in all
@@ -96,24 +100,29 @@ func (x *exchange) forward() {
 	traffic := x.to.service.traffic
 	traffic.inFlight.Add(1)
 	defer traffic.inFlight.Add(-1)
-	isLimited := x.to.MaxConcurrency > 0
-	x.lane = route.LaneOther // also if the route gets its limit while the request is held
-	if isLimited {
-		x.lane = laneOf(x.in, x.client.hostName())
-		traffic.limitedInFlight.Add(1)
-		defer traffic.limitedInFlight.Add(-1)
-	}
-	wake(x.proxy.activity)
-	defer x.finish() // also when a broken response aborts the handler
-	kind := x.in.Header.Get("Content-Type")
-	x.grpc = x.in.ProtoMajor == 2 && strings.HasPrefix(kind, "application/grpc") && !strings.HasPrefix(kind, "application/grpc-web")
-	if !x.isTest() {
-		traffic.countArrival(isLimited, x.lane)
-	}
+
 	// After a switch to HTTP/2, further requests on the connection would pass no route. Nor can a connection switch in the middle of a body.
 	if strings.Contains(strings.ToLower(x.in.Header.Get("Upgrade")), "h2") || x.in.ContentLength != 0 {
 		x.in.Header.Del("Upgrade")
 	}
+	kind := x.in.Header.Get("Content-Type")
+	x.grpc = x.in.ProtoMajor == 2 && strings.HasPrefix(kind, "application/grpc") && !strings.HasPrefix(kind, "application/grpc-web")
+
+	x.metLearnedLimit = x.meetLearnedLimit()
+	isLimited := x.to.MaxConcurrency > 0 || x.metLearnedLimit
+	x.lane = route.LaneOther // also if the route gets its limit while the request is held
+	if isLimited {
+		x.lane = laneOf(x.in, x.client.hostName())
+		traffic.limitedInFlight.Add(1)
+		x.limitedInFlightOf = traffic
+	}
+
+	wake(x.proxy.activity)
+	defer x.finish() // also when a broken response aborts the handler
+	if !x.isTest() {
+		traffic.countArrival(isLimited, x.lane)
+	}
+
 	x.response.in = x.in
 	x.reverse = httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, FlushInterval: flushAfter, BufferPool: &buffers, ErrorLog: silent}
 	x.reverse.ServeHTTP(&x.response, x.in)
@@ -231,7 +240,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		}
 
 		var place *queue.Place
-		if to.MaxConcurrency > 0 {
+		if x.placesAt(to, b) > 0 {
 			ticket := x.newTicket(b, session, tried)
 			var refused error
 			place, refused = x.awaitPlace(ticket, wait.since)
@@ -266,6 +275,8 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 
 // deliver prepares the task's response for the client.
 func (x *exchange) deliver() *http.Response {
+	x.departFromLimit(false)
+
 	var conn *directConn // nil with HTTP/2, and after an upgrade
 	if body, ok := x.answer.Body.(*directBody); ok {
 		conn = body.conn
@@ -392,7 +403,18 @@ func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 	}
 }
 
+// leaveLimitedInFlight does nothing if the request does not count there.
+func (x *exchange) leaveLimitedInFlight() {
+	if x.limitedInFlightOf != nil {
+		x.limitedInFlightOf.limitedInFlight.Add(-1)
+		x.limitedInFlightOf = nil
+	}
+}
+
 func (x *exchange) finish() {
+	defer x.leaveLimitedInFlight()
+	x.departFromLimit(x.err != nil && x.in.Context().Err() != nil)
+
 	if x.attempt != nil && x.attempt.isOpen && x.backend.retired.Load() {
 		x.to.service.lastDrainingPage.setNow()
 	}

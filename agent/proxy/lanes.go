@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/net/publicsuffix"
 
+	"skein/agent/proxy/queue"
 	"skein/manager/api/route"
 )
 
@@ -30,6 +31,27 @@ func laneOf(r *http.Request, host string) route.Lane {
 		return route.LaneSite
 	}
 	return route.LaneOther
+}
+
+// queueLane returns the lane in which the request waits. Reports count it in x.lane all the same.
+func (x *exchange) queueLane() queue.Lane {
+	switch {
+	case x.needsLearnedPlace(x.to) && !x.page.IsHeavy:
+		return queue.LaneSite // Only page loads wait, so this lane is free to let people pass a client that has many open.
+	case x.lane == route.LaneSite:
+		return queue.LaneSite
+	case x.lane == route.LaneNavigation:
+		return queue.LaneNavigation
+	case isReadByProgram(x.in):
+		return queue.LaneReaders
+	}
+	return queue.LaneOther
+}
+
+// isReadByProgram is for a request of route.LaneOther. A browser's belongs to a page of another domain, which may be the site's front end.
+func isReadByProgram(r *http.Request) bool {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return reads && r.Header["Sec-Fetch-Site"] == nil && r.Header["Origin"] == nil
 }
 
 // isScriptOrStyle goes by the path only if the browser does not say what the response is for.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"skein/agent/proxy/queue"
 	"skein/manager/api"
 	"skein/manager/api/route"
 )
@@ -53,6 +54,30 @@ func TestLaneOfARequest(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			r := &http.Request{Method: test.method, Header: headerOfFields(test.fields)}
 			if got := laneOf(r, "shop.example.co.uk"); got != test.want {
+				t.Errorf("got lane %d, want %d", got, test.want)
+			}
+		})
+	}
+}
+
+func TestLaneInTheQueue(t *testing.T) {
+	tests := []struct {
+		name, method, fields string
+		want                 queue.Lane
+	}{
+		{"a page load", "GET", "Accept=text/html", queue.LaneNavigation},
+		{"a script", "GET", "Sec-Fetch-Site=same-origin", queue.LaneSite},
+		{"a crawler", "GET", "Accept=*/*", queue.LaneReaders},
+		{"a link checker", "HEAD", "", queue.LaneReaders},
+		{"a webhook", "POST", "", queue.LaneOther},
+		{"a front end on another domain", "GET", "Sec-Fetch-Site=cross-site", queue.LaneOther},
+		{"plain HTTP: a front end on another domain", "GET", "Origin=http://other.test", queue.LaneOther},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			r := &http.Request{Method: test.method, Header: headerOfFields(test.fields)}
+			x := &exchange{in: r, lane: laneOf(r, "shop.test")}
+			if got := x.queueLane(); got != test.want {
 				t.Errorf("got lane %d, want %d", got, test.want)
 			}
 		})

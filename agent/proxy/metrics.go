@@ -41,7 +41,7 @@ func (t *totals) count(r *response, began time.Time) {
 func (p *Proxy) Collect(set *metric.Set) {
 	set.Add("skein_proxy_open_requests", "Requests to routes that this node is answering, WebSockets included.", float64(p.open.Load()))
 	for _, s := range p.table.Load().services {
-		if slices.ContainsFunc(s.Routes, func(r route.Route) bool { return r.MaxConcurrency > 0 }) {
+		if s.LearnsLimit || slices.ContainsFunc(s.Routes, func(r route.Route) bool { return r.MaxConcurrency > 0 }) {
 			queued, _ := s.traffic.queue.Len()
 			set.Add("skein_proxy_queued_requests", "Requests that wait on this node for a task with room.", float64(queued), "service", s.record.Name)
 		}
@@ -50,7 +50,7 @@ func (p *Proxy) Collect(set *metric.Set) {
 			for i := range to.totals.byClass {
 				set.Add("skein_route_requests_total", "Requests that this node answered, by class of status.", float64(to.totals.byClass[i].Load()), append(labels, "code", strconv.Itoa(i+1)+"xx")...)
 			}
-			if to.MaxConcurrency > 0 {
+			if s.LearnsLimit || to.MaxConcurrency > 0 {
 				set.Add("skein_route_shed_requests_total", "Requests that got 503 because the service was overloaded.", float64(to.totals.shed.Load()), labels...)
 			}
 			set.Add("skein_route_response_bytes_total", "Bytes of response bodies.", float64(to.totals.bytes.Load()), labels...)

@@ -7,11 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"skein/agent/proxy/learned"
 	"skein/agent/proxy/queue"
 	"skein/manager/api/route"
 )
 
-// This file has a request's time at a task, on a route with max-concurrency. Most servers go on working for a client that has left. If
+// This file has a request's time at a task, if it needs a place there. Most servers go on working for a client that has left. If
 // that freed its place, the task would get another request, and the queue would move back into the app.
 
 // longestPlace frees the place of a request whose route has no timeout.
@@ -24,6 +25,8 @@ type placedCall struct {
 	lane    route.Lane
 	began   time.Time
 	overdue *time.Timer
+	// yields frees the place of a learned limit early; nil under a written one. To the call, the place still seems taken.
+	yields *time.Timer
 
 	mu    sync.Mutex
 	place *queue.Place  // nil once it is free
@@ -48,7 +51,8 @@ func (a *attempt) sendPlaced(out *http.Request, place *queue.Place) (*http.Respo
 	case <-out.Context().Done():
 		call.isAbandoned = true
 		a.task.places.unanswered.CompareAndSwap(nil, new(a.began))
-		neededExtraWait := x.queuedFor > x.to.QueueTimeout+x.overtime()
+		x.departFromLimit(true)
+		neededExtraWait := x.queuedFor > x.queueTimeout()+x.overtime()
 		if neededExtraWait {
 			x.to.service.traffic.backlog.giveUp()
 		}
@@ -71,6 +75,9 @@ func (a *attempt) startPlaced(out *http.Request, place *queue.Place) *placedCall
 	// The transport's timeout begins at the end of the request's body, which never comes if the task does not read.
 	// It does not cover the body of a page either.
 	call.overdue = time.AfterFunc(cmp.Or(a.task.timeout, x.proxy.longestPlace), call.free)
+	if x.needsLearnedPlace(x.to) {
+		call.yields = time.AfterFunc(learned.LongestPlace, place.Free)
+	}
 
 	ctx, cancel := context.WithCancel(context.WithoutCancel(out.Context()))
 	context.AfterFunc(out.Context(), func() {
@@ -78,14 +85,15 @@ func (a *attempt) startPlaced(out *http.Request, place *queue.Place) *placedCall
 		cancel()
 	})
 
-	go call.run(x.transport(out, a.task), out.WithContext(ctx))
+	go call.run(a, x.transport(out, a.task), out.WithContext(ctx))
 	return call
 }
 
-func (c *placedCall) run(transport http.RoundTripper, out *http.Request) {
+func (c *placedCall) run(a *attempt, transport http.RoundTripper, out *http.Request) {
 	defer close(c.done)
 
 	c.response, c.err = transport.RoundTrip(out)
+	a.tellLimit(true, c.response, c.err)
 	if c.err != nil {
 		c.free()
 		return
@@ -157,5 +165,8 @@ func (c *placedCall) end() {
 	}
 
 	c.overdue.Stop()
+	if c.yields != nil {
+		c.yields.Stop()
+	}
 	c.free()
 }

@@ -10,17 +10,20 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/agent/proxy/learned"
 	"skein/agent/proxy/queue"
 	"skein/manager/api/route"
 )
 
-// This file has a request's wait for a place, on a route with max-concurrency.
+// This file has a request's wait for a place, under max-concurrency or a learned limit.
 
 const (
 	// testPatience outlasts the sender of a test request, which is to see a task that hangs as such.
 	testPatience = 10 * time.Second
 	// crashNotice is how long the news of a crashed task may take to reach this node.
 	crashNotice = 3 * time.Second
+	// longestLearnedWait is for clients that never give up. It is the default of a route's timeout.
+	longestLearnedWait = time.Minute
 	// retryAfter is in seconds.
 	retryAfter = "5"
 
@@ -38,7 +41,7 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, err
 	x.queuedAt = cmp.Or(x.queuedAt, heldSince, now)
 
 	// The time that it was held, or has spent at another task, does not count.
-	patience := x.to.QueueTimeout + traffic.backlog.extraWait(now) - x.queuedFor
+	patience := x.queueTimeout() + traffic.backlog.extraWait(now) - x.queuedFor
 	if t.isTest {
 		patience = max(patience, testPatience)
 	}
@@ -46,12 +49,12 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, err
 	request := queue.Request{
 		Choose:   t.choose,
 		Kind:     t.kind(),
-		Lane:     x.lane,
+		Lane:     x.queueLane(),
 		Arrived:  x.queuedAt,
 		Deadline: now.Add(patience),
 		Overtime: x.overtime(),
 	}
-	place, err := traffic.queue.Enter(x.in.Context(), request)
+	place, err := x.enterQueue(request, t.drawn)
 	x.queuedFor += time.Since(now)
 	if errors.Is(err, queue.ErrNoTask) {
 		return nil, nil
@@ -73,6 +76,43 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, err
 	}
 	x.to.totals.shed.Add(1)
 	return nil, errOverloaded
+}
+
+// enterQueue enters again for as long as a learned limit does not shed yet. The request keeps its rank, and the version that it has drawn.
+func (x *exchange) enterQueue(request queue.Request, drawn *backend) (*queue.Place, error) {
+	waiting := &x.to.service.traffic.queue
+	if !x.needsLearnedPlace(x.to) {
+		return waiting.Enter(x.in.Context(), request)
+	}
+
+	began := time.Now()
+	shedsAt := request.Deadline
+	for {
+		// The limit has to hear that requests wait, so a long wait has several rounds.
+		round := learned.QueueTimeout
+		if left := time.Until(shedsAt); left > 0 {
+			round = min(round, left)
+		}
+		request.Deadline = time.Now().Add(round)
+		place, err := waiting.Enter(x.in.Context(), request)
+
+		now := time.Now()
+		if wasFree := err == nil && !place.WasAwaited; !wasFree && !errors.Is(err, queue.ErrNoTask) {
+			x.page.limit.Waited(now, x.sideOf(x.to, drawn))
+		}
+
+		mayGoOn := now.Before(shedsAt) || !x.page.limit.Sheds() && now.Sub(began) < longestLearnedWait
+		if !errors.Is(err, queue.ErrTimeout) || !mayGoOn {
+			return place, err
+		}
+	}
+}
+
+func (x *exchange) queueTimeout() time.Duration {
+	if x.needsLearnedPlace(x.to) {
+		return learned.QueueTimeout
+	}
+	return x.to.QueueTimeout
 }
 
 // overtime returns how much longer than the route's queue-timeout the request may wait.

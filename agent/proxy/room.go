@@ -9,7 +9,7 @@ import (
 	"skein/agent/proxy/queue"
 )
 
-// This file says which task has room for a request of a route with max-concurrency.
+// This file says which task has room for a request that needs a place.
 
 // hangsAfter is how long a full task must have left a request without a response before its sticky clients go elsewhere.
 const hangsAfter = 5 * time.Second
@@ -108,13 +108,16 @@ func (t *ticket) choose() (room *queue.Task, mayWait bool) {
 	return t.roomAt(t.chosen), true
 }
 
-// isValid is false if the route has changed so that the request has to draw again.
+// isValid is false if the route or its limit has changed so that the request has to draw again.
 func (t *ticket) isValid() bool {
 	before, now := t.x.to, t.to
+	if now == nil || t.x.placesAt(now, t.drawn) == 0 {
+		return false
+	}
 	if now == before {
 		return true
 	}
-	if now == nil || now.Path != before.Path || now.service.traffic != before.service.traffic || now.MaxConcurrency == 0 {
+	if now.Path != before.Path || now.service.traffic != before.service.traffic || now.service.learned != before.service.learned {
 		return false
 	}
 
@@ -127,7 +130,7 @@ func (t *ticket) roomAt(b *backend) *queue.Task {
 	switch {
 	case t.isTest && b.places.test.Taken() == 0:
 		return &b.places.test
-	case b.places.clients.Taken() < t.to.MaxConcurrency:
+	case b.places.clients.Taken() < t.x.placesAt(t.to, b):
 		return &b.places.clients
 	}
 	return nil
@@ -189,5 +192,11 @@ func (t *ticket) emptier(best, b *backend) *backend {
 }
 
 func (t *ticket) hangs(b *backend, trial trial) bool {
-	return !trial.covers(b) && (b.record.ejection.Load().endsSessions() || b.places.hangs(t.to.MaxConcurrency))
+	if trial.covers(b) {
+		return false
+	}
+
+	// When a learned limit begins, every task seems to hang until it has worked off its backlog. All sessions would be lost.
+	seemsStuck := t.to.MaxConcurrency > 0 && b.places.hangs(t.to.MaxConcurrency)
+	return seemsStuck || b.record.ejection.Load().endsSessions()
 }

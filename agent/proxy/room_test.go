@@ -25,7 +25,7 @@ func TestQueuedRequestKeepsItsVersion(t *testing.T) {
 			idle := &backend{node: &peer{}, places: &places{}}
 			idle.revision = test.idleTask
 
-			queued := &ticket{drawn: full, to: &target{}}
+			queued := &ticket{x: &exchange{}, drawn: full, to: &target{}}
 			queued.to.MaxConcurrency = 1
 			update := trial{service: &service{}, comparison: &api.Comparison{OldRevisions: []uint64{oldVersion}}}
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"skein/agent/proxy/learned"
 	"skein/agent/proxy/queue"
 	"skein/manager/api"
 	"skein/manager/api/route"
@@ -36,7 +37,8 @@ type routes struct {
 type service struct {
 	route.Service
 	record  *api.ServiceEndpoint
-	traffic *traffic // passed on from table to table
+	traffic *traffic       // passed on from table to table
+	learned *learned.Limit // likewise; nil: it may learn none
 	targets []*target
 	drains  atomic.Bool // a task is ending its requests, and its successor may be waiting for that
 
@@ -131,6 +133,7 @@ func newService(record *api.ServiceEndpoint, old *service) (*service, error) {
 	if err := json.Unmarshal(record.RoutesJson, &s.Service); err != nil {
 		return nil, err
 	}
+	s.learned = s.carryLimit(old)
 	if s.Updating && !old.Updating {
 		s.updatingSince = time.Now()
 	}

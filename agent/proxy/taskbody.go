@@ -36,13 +36,19 @@ func (a *attempt) followBody(response *http.Response) {
 		response.Body = &a.body
 	}
 
+	// A stream would outlast the learned limit, and hide from the autoscaler for hours.
+	keepsPlace := a.placed != nil && a.placed.isPage
+	if x.metLearnedLimit && !keepsPlace {
+		x.leaveLimitedInFlight()
+	}
+
 	switch {
 	case x.isEndless:
 		a.vacate() // a stream is mostly idle, and says nothing of how busy its task is
 	case a.placed == nil:
 	case a.placed.isPage:
 		response.Body = &pageBody{ReadCloser: response.Body, call: a.placed, leave: x.cancel, mayBlock: x.proxy.maxBlocked}
-	case response.ContentLength < 0 && !x.isTest():
+	case response.ContentLength < 0 && !x.isTest() && !x.metLearnedLimit:
 		a.isOpenBody = true
 		x.to.service.traffic.openBodies.Add(1)
 	}

@@ -16,7 +16,7 @@ type traffic struct {
 	arrivals       atomic.Uint64
 	heldForDrain   atomic.Int64 // those of held that wait for the successor of a draining task
 
-	// Of routes with max-concurrency.
+	// Of routes with max-concurrency, and of a learned limit.
 	queue           queue.Queue
 	backlog         backlog
 	limitedInFlight atomic.Int64
@@ -79,12 +79,22 @@ func (t *traffic) countUnplaced(revision uint64, lane route.Lane, hasLeft bool) 
 	}
 }
 
+// countCompleted is for a request that had a place.
 func (t *traffic) countCompleted(revision uint64, lane route.Lane, atTask time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	t.of(revision).Completed++
 	t.of(revision).TaskMicros += uint64(atTask.Microseconds())
+
+	t.lanes[lane].Completed++
+	t.lanes[lane].TaskMicros += uint64(atTask.Microseconds())
+}
+
+// countInLane is countCompleted for a request that needed no place.
+func (t *traffic) countInLane(lane route.Lane, atTask time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 
 	t.lanes[lane].Completed++
 	t.lanes[lane].TaskMicros += uint64(atTask.Microseconds())

@@ -6,16 +6,32 @@ import (
 	"math"
 	"slices"
 	"time"
+)
 
-	"skein/manager/api/route"
+// Lane is a class of requests.
+type Lane int
+
+// The lanes.
+const (
+	// LaneSite has the requests of the site's own pages.
+	LaneSite Lane = iota
+	// LaneNavigation has new visitors.
+	LaneNavigation
+	// LaneOther has webhooks, and what else fits no other lane.
+	LaneOther
+	// LaneReaders has the programs that only read, such as crawlers.
+	LaneReaders
+
+	laneCount = 4
 )
 
 // memory is the time after which a lane's use of places has decayed to 1/e.
 const memory = 10 * time.Second
 
 // weights are the shares of the places' time that waiting lanes get. A visitor who is let in needs dozens of further requests, and the
-// work for the page is wasted if one of them is shed. So newcomers get the least.
-var weights = [route.LaneCount]float64{route.LaneSite: 8, route.LaneNavigation: 1, route.LaneOther: 4}
+// work for the page is wasted if one of them is shed. So newcomers get the least. A crawler gets no more than they do, since it
+// always has requests waiting, and would take all of a larger share.
+var weights = [laneCount]float64{LaneSite: 8, LaneNavigation: 1, LaneOther: 4, LaneReaders: 1}
 
 // lane has the requests of one class, and the time for which they have lately held places.
 type lane struct {
@@ -63,14 +79,14 @@ func (l *lane) insert(w *waiter) *list.Element {
 }
 
 // lanesInTurn begins with the lane that has had the least time for its weight.
-func (q *Queue) lanesInTurn() (order [route.LaneCount]route.Lane) {
+func (q *Queue) lanesInTurn() (order [laneCount]Lane) {
 	now := time.Now()
 	for i := range order {
-		order[i] = route.Lane(i)
+		order[i] = Lane(i)
 		q.lanes[i].advance(now)
 	}
 
-	slices.SortStableFunc(order[:], func(a, b route.Lane) int {
+	slices.SortStableFunc(order[:], func(a, b Lane) int {
 		return cmp.Compare(q.lanes[a].used/weights[a], q.lanes[b].used/weights[b])
 	})
 	return order

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"skein/manager/api/route"
 )
 
 // site is one task behind a queue, in virtual time.
@@ -21,7 +19,7 @@ type site struct {
 }
 
 // request reports whether it was served.
-func (s *site) request(lane route.Lane, work time.Duration) bool {
+func (s *site) request(lane Lane, work time.Duration) bool {
 	choose := func() (*Task, bool) {
 		if s.task.Taken() >= s.places {
 			return nil, true
@@ -45,7 +43,7 @@ func (s *site) fetchAll(count int, work time.Duration) bool {
 	var hasFailed atomic.Bool
 	for range count {
 		requests.Go(func() {
-			if !s.request(route.LaneSite, work) {
+			if !s.request(LaneSite, work) {
 				hasFailed.Store(true)
 			}
 		})
@@ -57,17 +55,17 @@ func (s *site) fetchAll(count int, work time.Duration) bool {
 
 func TestWaitingLanesShareTimeByWeight(t *testing.T) {
 	const span = time.Minute
-	work := [route.LaneCount]time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond}
-	want := [route.LaneCount]float64{8.0 / 13, 1.0 / 13, 4.0 / 13}
+	work := [laneCount]time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, 50 * time.Millisecond}
+	want := [laneCount]float64{8.0 / 14, 1.0 / 14, 4.0 / 14, 1.0 / 14}
 
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{t: t, places: 1}
 		began := time.Now()
 
-		var served [route.LaneCount]atomic.Int32
+		var served [laneCount]atomic.Int32
 		var clients sync.WaitGroup
-		for client := range 3 * route.LaneCount {
-			lane := route.Lane(client % route.LaneCount)
+		for client := range 3 * laneCount {
+			lane := Lane(client % laneCount)
 			clients.Go(func() {
 				for time.Since(began) < span {
 					if s.request(lane, work[lane]) {
@@ -98,15 +96,16 @@ func TestOverloadedSiteServesWholePages(t *testing.T) {
 		name             string
 		places           int
 		visitors, beside float64
-		besideLane       route.Lane
+		besideLane       Lane
 		want, wantBeside float64
 	}{
 		{name: "just beyond the capacity", places: 6, visitors: 1.5, want: 0.9},
 		{name: "ten times the capacity", places: 6, visitors: 10, want: 0.9},
 		{name: "one place", places: 1, visitors: 3, want: 0.9},
-		{name: "webhooks", places: 6, visitors: 3, beside: 0.05, besideLane: route.LaneOther, want: 0.8, wantBeside: 0.95},
-		{name: "a crawler", places: 6, visitors: 3, beside: 2, besideLane: route.LaneOther, want: 0.25},
-		{name: "polling tabs", places: 6, visitors: 3, beside: 0.5, besideLane: route.LaneSite, want: 0.35},
+		{name: "webhooks", places: 6, visitors: 3, beside: 0.05, besideLane: LaneOther, want: 0.8, wantBeside: 0.95},
+		{name: "a crawler", places: 6, visitors: 3, beside: 2, besideLane: LaneReaders, want: 0.55},
+		{name: "a flood of POST", places: 6, visitors: 3, beside: 2, besideLane: LaneOther, want: 0.25},
+		{name: "polling tabs", places: 6, visitors: 3, beside: 0.5, besideLane: LaneSite, want: 0.35},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -129,7 +128,7 @@ func TestOverloadedSiteServesWholePages(t *testing.T) {
 				var whole, broken, servedBeside atomic.Int32
 				arrive(test.visitors*capacityFor(page), func() {
 					switch {
-					case !s.request(route.LaneNavigation, html):
+					case !s.request(LaneNavigation, html):
 					case s.fetchAll(20, asset) && s.fetchAll(3, api):
 						whole.Add(1)
 					default:

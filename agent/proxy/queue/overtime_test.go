@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"skein/manager/api/route"
 )
 
 // A route's default times.
@@ -22,7 +20,7 @@ const (
 )
 
 func TestOrderBesideOvertime(t *testing.T) {
-	lanes := map[string]route.Lane{"visitor": route.LaneNavigation, "webhook": route.LaneOther}
+	lanes := map[string]Lane{"visitor": LaneNavigation, "webhook": LaneOther, "reader": LaneReaders}
 	manyLate := strings.Repeat("late ", maxPasses+1)
 
 	// Each batch lines up behind a request that has the only place. A late script is in overtime when that place is freed.
@@ -35,6 +33,7 @@ func TestOrderBesideOvertime(t *testing.T) {
 		{"overtime comes last in its lane", []string{"late script form"}, "script form late"},
 		{"it precedes a new visitor", []string{"late visitor"}, "late visitor"},
 		{"it does not precede a webhook", []string{"late webhook"}, "webhook late"},
+		{"nor a client that reads", []string{"late reader"}, "reader late"},
 		{"it earns one pass", []string{"late", "script form form"}, "late form script form"},
 		{"a form at the front needs no pass", []string{"late", "form script form"}, "late form form script"},
 		{
@@ -53,7 +52,7 @@ func TestOrderBesideOvertime(t *testing.T) {
 				for _, batch := range test.batches {
 					// It uses up the turn of the other lanes, so the site's lane is next.
 					first := onePlace(&task, time.Now())
-					first.Lane = route.LaneOther
+					first.Lane = LaneOther
 					place, _ := q.Enter(t.Context(), first)
 
 					for name := range strings.FieldsSeq(batch) {
@@ -153,7 +152,7 @@ type simulatedNode struct {
 }
 
 // request reports whether it was served before its client left. The app works it off either way.
-func (n *simulatedNode) request(ctx context.Context, lane route.Lane, work, overtime time.Duration) bool {
+func (n *simulatedNode) request(ctx context.Context, lane Lane, work, overtime time.Duration) bool {
 	choose := func() (*Task, bool) {
 		if n.task.Taken() >= cap(n.workers) {
 			return nil, true
@@ -176,7 +175,7 @@ func (n *simulatedNode) request(ctx context.Context, lane route.Lane, work, over
 	return ctx.Err() == nil
 }
 
-func (n *simulatedNode) requestImpatiently(ctx context.Context, lane route.Lane, work time.Duration) bool {
+func (n *simulatedNode) requestImpatiently(ctx context.Context, lane Lane, work time.Duration) bool {
 	ctx, leave := context.WithTimeout(ctx, patience)
 	defer leave()
 	return n.request(ctx, lane, work, 0)
@@ -226,18 +225,18 @@ func (m overloadMix) play(ctx context.Context, overtime time.Duration) overloadR
 
 	var result overloadResult
 	arrive(m.visitors, htmlWork+3*apiWork, &result.pages, func(n *simulatedNode) bool {
-		if !n.requestImpatiently(ctx, route.LaneNavigation, htmlWork) {
+		if !n.requestImpatiently(ctx, LaneNavigation, htmlWork) {
 			return false
 		}
-		hasScripts := allSucceed(20, func() bool { return n.request(ctx, route.LaneSite, time.Millisecond, overtime) })
-		hasData := allSucceed(3, func() bool { return n.requestImpatiently(ctx, route.LaneSite, apiWork) })
+		hasScripts := allSucceed(20, func() bool { return n.request(ctx, LaneSite, time.Millisecond, overtime) })
+		hasData := allSucceed(3, func() bool { return n.requestImpatiently(ctx, LaneSite, apiWork) })
 		return hasScripts && hasData
 	})
 	arrive(m.assets, time.Duration(m.burst)*m.assetWork, new(float64), func(n *simulatedNode) bool {
-		return allSucceed(m.burst, func() bool { return n.request(ctx, route.LaneSite, m.assetWork, overtime) })
+		return allSucceed(m.burst, func() bool { return n.request(ctx, LaneSite, m.assetWork, overtime) })
 	})
-	arrive(m.calls, apiWork, &result.calls, func(n *simulatedNode) bool { return n.requestImpatiently(ctx, route.LaneSite, apiWork) })
-	arrive(m.clients, apiWork, &result.clients, func(n *simulatedNode) bool { return n.requestImpatiently(ctx, route.LaneOther, apiWork) })
+	arrive(m.calls, apiWork, &result.calls, func(n *simulatedNode) bool { return n.requestImpatiently(ctx, LaneSite, apiWork) })
+	arrive(m.clients, apiWork, &result.clients, func(n *simulatedNode) bool { return n.requestImpatiently(ctx, LaneOther, apiWork) })
 
 	clients.Wait()
 	return result

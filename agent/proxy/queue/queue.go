@@ -12,8 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"skein/manager/api/route"
 )
 
 // MaxWaiting bounds the requests in one lane. Under a common bound, newcomers would leave no room for the requests of admitted pages.
@@ -39,7 +37,7 @@ type Request struct {
 	Choose func() (task *Task, mayWait bool)
 	// Kind is comparable, and equal for requests that would choose alike. Only the first in turn is asked.
 	Kind any
-	Lane route.Lane
+	Lane Lane
 	// Arrived is the request's rank in its lane, which it keeps if it has to enter again.
 	Arrived  time.Time
 	Deadline time.Time
@@ -50,7 +48,7 @@ type Request struct {
 // Queue has the waiting requests of one service. The zero value is empty.
 type Queue struct {
 	mu           sync.Mutex
-	lanes        [route.LaneCount]lane
+	lanes        [laneCount]lane
 	kinds        map[any]*kind
 	round        uint64 // of dispatch
 	blockedKinds int    // in that round
@@ -226,7 +224,7 @@ func (q *Queue) dispatch() {
 		q.offerToAll(&l.waiting)
 
 		// Overtime may take the turn of a new visitor, but not that of a webhook or an API client.
-		if q.lanes[route.LaneOther].waiting.Len() == 0 {
+		if q.lanes[LaneOther].waiting.Len()+q.lanes[LaneReaders].waiting.Len() == 0 {
 			q.offerToAll(&l.overtime)
 		}
 	}

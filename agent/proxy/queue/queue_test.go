@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"skein/manager/api/route"
 )
 
 // onePlace asks for the only place of a task.
@@ -55,14 +53,14 @@ func TestRefusals(t *testing.T) {
 		name      string
 		ahead     int
 		otherTask bool
-		lane      route.Lane
+		lane      Lane
 		want      error
 		after     time.Duration
 	}{
 		{name: "a free place"},
 		{name: "the last to be let in", ahead: MaxWaiting, want: ErrTimeout, after: time.Second},
 		{name: "a full queue", ahead: MaxWaiting + 1, want: ErrFull},
-		{name: "beside a full lane", ahead: MaxWaiting + 1, lane: route.LaneOther, want: ErrTimeout, after: time.Second},
+		{name: "beside a full lane", ahead: MaxWaiting + 1, lane: LaneOther, want: ErrTimeout, after: time.Second},
 		{name: "a free place beside a full queue", ahead: MaxWaiting + 1, otherTask: true},
 	}
 	for _, test := range tests {
@@ -136,7 +134,7 @@ func (m *model) visit(random *rand.Rand) {
 	set := random.IntN(len(m.waiting))
 	var chosen int
 	request := Request{Kind: set, Arrived: time.Now(), Deadline: time.Now().Add(ticks(10))}
-	request.Lane = route.Lane(random.IntN(route.LaneCount))
+	request.Lane = Lane(random.IntN(laneCount))
 	if random.IntN(2) == 0 {
 		request.Overtime = ticks(10)
 	}
