@@ -71,8 +71,17 @@ func TestSumsHaveTheTimeAtTheTaskAndBrokenBodies(t *testing.T) {
 
 	reply, err := r.Requests().Recent(t.Context(), &requestspb.Query{AllServices: true, Limit: 10, Grouping: requestspb.Grouping_BY_PATH})
 	r.must(err)
-	if sum := reply.Groups[0]; sum.Errors != 1 || sum.Shed != 1 || sum.ReachedTask != 1 || sum.AtTask >= sum.Total {
-		t.Errorf("the sum is %v", sum)
+
+	// The shed request has reached no task, and so belongs to no revision.
+	byRevision := map[uint64]*requestspb.Group{}
+	for _, sum := range reply.Groups {
+		byRevision[sum.Revision] = sum
+	}
+	if sum := byRevision[1]; sum.GetErrors() != 1 || sum.GetReachedTask() != 1 || sum.GetAtTask() == 0 || sum.GetAtTask() >= sum.GetTotal() {
+		t.Errorf("the sum of the task's revision is %v", sum)
+	}
+	if sum := byRevision[0]; sum.GetShed() != 1 || sum.GetReachedTask() != 0 {
+		t.Errorf("the sum without a revision is %v", sum)
 	}
 }
 
