@@ -16,22 +16,28 @@ type Waiter struct {
 	leavesAfter       time.Duration
 	leaverPercent     int
 	hasOneAddress     bool
+	// sharedConnections, if set, carry all requests. Thousands of their own would fill the node's port for all other sites.
+	sharedConnections int
 }
 
 // The waiters. Those who leave do so before the shortest wait is over.
 var (
 	LongPolls  = Waiter{purpose: apiCall, shortest: 15 * time.Second, longest: 25 * time.Second, leavesAfter: 12 * time.Second, leaverPercent: 50}
 	TypeAhead  = Waiter{purpose: apiCall, shortest: 400 * time.Millisecond, longest: 800 * time.Millisecond, leavesAfter: 280 * time.Millisecond, leaverPercent: 80}
-	SlowPages  = Waiter{purpose: navigation, shortest: 10 * time.Second, longest: 30 * time.Second}
+	SlowPages  = Waiter{purpose: navigation, shortest: 10 * time.Second, longest: 30 * time.Second, sharedConnections: 40}
 	RudeClient = Waiter{purpose: navigation, shortest: 20 * time.Second, longest: 30 * time.Second, leavesAfter: 4 * time.Second, leaverPercent: 100, hasOneAddress: true}
 )
 
 // StartWaiters is like StartPageVisitors. The load is in requests a second.
 func (s Site) StartWaiters(ctx context.Context, w Waiter, perSecond Load) (finish func(atLeast time.Duration) Visits) {
-	return startArrivals(ctx, atRandom(5, perSecond, 1), func(turn int) Visit { return s.wait(ctx, turn, w) })
+	var shared []*tab
+	for turn := range w.sharedConnections {
+		shared = append(shared, s.openTab(ctx, turn))
+	}
+	return startArrivals(ctx, atRandom(5, perSecond, 1), func(turn int) Visit { return s.wait(ctx, turn, w, shared) })
 }
 
-func (s Site) wait(ctx context.Context, turn int, w Waiter) Visit {
+func (s Site) wait(ctx context.Context, turn int, w Waiter, shared []*tab) Visit {
 	random := rand.New(rand.NewPCG(6, uint64(turn)))
 	length := w.shortest + time.Duration(random.Int64N(int64(w.longest-w.shortest)))
 	isLeaver := random.IntN(100) < w.leaverPercent
@@ -46,6 +52,9 @@ func (s Site) wait(ctx context.Context, turn int, w Waiter) Visit {
 	t := s.openTab(ctx, turn)
 	if w.hasOneAddress {
 		t.dialer.LocalAddr = nil
+	}
+	if len(shared) > 0 {
+		t = shared[turn%len(shared)]
 	}
 
 	visit := visitOf(t.get(ctx, fmt.Sprint("/wait/", length.Milliseconds()), w.purpose))
