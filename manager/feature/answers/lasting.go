@@ -42,7 +42,7 @@ func (c *lastingCheck) trackSpell(r *review) {
 	rate := r.before.newErrorRate(recent)
 
 	switch {
-	case rate < spellEnds:
+	case rate < spellEnds && !r.allClients.shedsAsErrors():
 		c.lastChance = time.Time{}
 		c.failingSince = time.Time{}
 	case c.failingSince.IsZero() && rate > spellBegins && recent.Failed >= Fewest:
@@ -104,7 +104,7 @@ func (c *lastingCheck) run(r *review) finding {
 	const deviations = 3
 	count := CountOf(seen)
 	manyFail := r.before.newErrorRate(count) > spellBegins && r.errorsHaveRisen(count)
-	goesOn := r.before.newErrorRate(further) >= spellEnds
+	goesOn := r.before.newErrorRate(further) >= spellEnds || r.allClients.shedsAsErrors()
 	if manyFail && goesOn && lostGood >= deviations*math.Sqrt(usualGood) {
 		return faultFound(r.faultOfLastingErrors(count))
 	}

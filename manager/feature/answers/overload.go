@@ -183,6 +183,12 @@ func (s *Series) FallsBehind() bool {
 	return requestsWait && (o.isSlower || !o.responds(&o.next))
 }
 
+// shedsAsErrors reports whether shed requests have counted as errors in the last seconds. The latest requests cannot tell: one page that
+// gets through brings a dozen good ones for its assets, and looks like a recovery.
+func (s *Series) shedsAsErrors() bool {
+	return s.overload.now.Sub(s.overload.lastCounted) < shortestHang
+}
+
 // mayHangAgain reports whether it is too early to trust a version that has hung. If only one of its pages hangs, it serves for a moment
 // whenever the route's timeout frees its places.
 func (s *Series) mayHangAgain() bool {
