@@ -73,7 +73,7 @@ func TestABadReleaseBesideANewDatabase(t *testing.T) {
 		s.shell("", assembleRedis, dir, tree, "unused")
 		for tag, age := range map[string]string{"redis:1": "ENV AGE=old", "redis:2": isNew} {
 			s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin LD_LIBRARY_PATH=/libs", "-c", "WORKDIR /data", "-c", age,
-				"-c", `ENTRYPOINT ["docker-entrypoint.sh"]`, "-c", `CMD ["redis-server"]`, filepath.Join(dir, "image.tar"), tag)
+				"-c", `ENTRYPOINT ["docker-entrypoint.sh"]`, "-c", `CMD ["redis-server", "--protected-mode", "no"]`, filepath.Join(dir, "image.tar"), tag)
 		}
 
 		s.survivesBadRelease("redis", "/data", "redis-cli -e -h db set order order-42", "redis-cli -h db get order")
