@@ -66,12 +66,14 @@ func (r *rig) firstPage() string {
 		}
 		said += r.follow(step, onLaptop) + "\n"
 	}
-	if skeinCommands > 3 {
-		r.Errorf("the page has %d commands of skein, want only machine add, deploy and status", skeinCommands)
+	if skeinCommands > 5 {
+		r.Errorf("the page has %d commands of skein, want only machine add, deploy, status, scale and a second deploy", skeinCommands)
 	}
 	if !strings.Contains(said, "https://letsencrypt.org/repository/") {
 		r.Error("the CA's terms were not shown")
 	}
+	// The comparison with the page takes any number for any other.
+	r.annAwaits("skein service ls | grep 'shop_web .* 5/5'")
 	r.ann("curl -fsS https://shop.example.com/orders -d item=wool", true, `{"id":1,"item":"wool"}`)
 	return said
 }

@@ -13,11 +13,22 @@ func TestReadmeShowsAWholeDeploy(t *testing.T) {
 	check(t, err)
 	page, err := os.ReadFile(pageFile(transcriptsPage))
 	check(t, err)
-	fileCommandAndOutput := regexp.MustCompile("(?s)```yaml\n.*?```output\n.*?```").Find(readme)
-	if fileCommandAndOutput == nil {
+
+	example := regexp.MustCompile("(?s)```yaml\n.*```output\n.*?```").FindString(string(readme))
+	if example == "" {
 		t.Fatal("README.md shows no Compose file with the output of its deploy")
 	}
-	if !strings.Contains(string(page), string(fileCommandAndOutput)) {
-		t.Errorf("%s lacks the example of README.md:\n%s", pageFile(transcriptsPage), fileCommandAndOutput)
+
+	remaining := string(page)
+	for _, block := range regexp.MustCompile("(?s)```.*?```").FindAllString(example, -1) {
+		if strings.Contains(block, "skein machine add") {
+			continue // It needs machines. TestMachines runs these commands from Getting started.
+		}
+
+		_, after, found := strings.Cut(remaining, block)
+		if !found {
+			t.Fatalf("%s lacks this block of README.md, or has it in another order:\n%s", pageFile(transcriptsPage), block)
+		}
+		remaining = after
 	}
 }

@@ -32,6 +32,7 @@ program() {
 # Another cluster fills the registry, since a deploy warns of an image that its own cluster has imported.
 cluster 0
 program hello:1
+program hello:2
 for name in prometheus:3.1 alertmanager:0.28 grafana:11.5 node-exporter:1.8 cadvisor:0.51 pushgateway:1.11; do program $name; done
 program caddy:2.9 'for port in 3000 9090 9091 9093; do httpd -p $port -h /www; done; exec httpd -f -p 8080 -h /www'
 program alertmanager:0.29 'echo "config.yml: unknown field match_re"; exit 1'
@@ -43,6 +44,10 @@ cluster 1
 yaml 'name: hello' >compose.yaml
 @run skein deploy
 prints 3/3 replicas hello_web
+@run skein scale
+prints 5/5 replicas hello_web
+@run skein deploy
+await 5/5 replicas hello_web
 skein stack rm hello >/dev/null
 
 "$REPOSITORY/test/manual/start/python-image" ~/python.tar

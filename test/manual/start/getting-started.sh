@@ -3,3 +3,6 @@
 @skip skein deploy # TestMachines
 @skip curl # TestMachines
 @skip skein status # TestMachines
+@skip skein scale # TestMachines
+@skip skein deploy # TestMachines
+@skip curl # TestMachines

@@ -27,10 +27,6 @@ prints 3/3 replicas shop_web
 @run /orders
 said "$both_orders"
 
-@run skein deploy
-prints 5/5 replicas shop_web
-@run skein status shop
-
 good_tasks=$(skein service ps -q --filter desired-state=running shop_web | sort)
 while [ ! -e ~/stop ]; do
 	status -H Host:shop.test "http://$NODE_ADDRESS/orders" || true
@@ -53,9 +49,9 @@ said "$both_orders"
 skein cluster set node.down-grace=0s
 @run dev kill
 await 'shop_pg .*away' skein volume ls --cluster
-await '^5$' eval 'running shop_web | grep -vc "$DB_NODE"'
+await '^3$' eval 'running shop_web | grep -vc "$DB_NODE"'
 refused 503 shop /orders
-await 'shop_web +healthy +5/5' eval 'skein status shop || true'
+await 'shop_web +healthy +3/3' eval 'skein status shop || true'
 fill 'skein status shop' 'skein status shop || true' # it exits with 1 while the app is down
 @run skein status shop
 
