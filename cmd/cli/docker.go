@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"skein/cmd/cli/daemon"
 )
@@ -35,7 +36,9 @@ func adaptDocker(root *cobra.Command, docker *command.DockerCli) {
 		if al, ok := c.Annotations["aliases"]; ok {
 			c.Annotations["aliases"] = strings.ReplaceAll(al, "docker ", "skein ")
 		}
+		sayCluster(c)
 	})
+	child(root, "swarm").Short = "Create, join, back up and restore a cluster"
 	child(root, "stack").Short = "Stop, start and remove apps"
 	for _, name := range []string{"init", "join-token"} {
 		if c := child(child(root, "swarm"), name); c != nil {
@@ -75,6 +78,20 @@ func ourName(s string) string {
 		}
 		return m
 	})
+}
+
+var swarmWord = regexp.MustCompile(`\b[Ss]warm\b`)
+
+// sayCluster rewrites the help of one of Docker's commands, in which a swarm is what Skein calls a cluster.
+func sayCluster(c *cobra.Command) {
+	c.Short = swarmWord.ReplaceAllString(c.Short, "cluster")
+	c.Long = swarmWord.ReplaceAllString(c.Long, "cluster")
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		f.Usage = swarmWord.ReplaceAllString(f.Usage, "cluster")
+	})
+
+	// With this annotation, the parent's help would list the command under "Swarm Commands".
+	delete(c.Annotations, "swarm")
 }
 
 func child(parent *cobra.Command, name string) *cobra.Command {

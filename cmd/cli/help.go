@@ -15,17 +15,14 @@ Skein runs containers on a cluster of Linux machines.
 First steps:
 `
 
-const firstSteps = `  skein demo                       See it all here; nothing is left behind
-  skein dev up                     Start three nodes here, to play with
+// firstSteps has one command for trying Skein and one for real machines, as README.md has.
+const firstSteps = `  skein dev up                     Start a development cluster on this machine
   skein machine add USER@HOST...   Create a cluster of Linux machines over SSH
-  skein daemon                     Run a node here, then "skein swarm init"
-  skein deploy                     Deploy the Compose file of this directory
 `
 
 // clientSteps are for a system that cannot be a node.
 const clientSteps = `  skein machine add USER@HOST...     Create a cluster of Linux machines over SSH
   skein -H ssh://USER@HOST node ls   Use an existing cluster (or set SKEIN_HOST)
-  skein deploy                       Deploy the Compose file of this directory
 `
 
 // A group is a heading of the help, with its commands in order.

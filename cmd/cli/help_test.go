@@ -2,6 +2,7 @@ package cli
 
 import (
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -83,6 +84,54 @@ func TestHelpOfACommand(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			if got := printedBy(t, strings.Fields(test.args)...); !strings.Contains(got, test.want) {
 				t.Errorf("got %s, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestHelpHasOneFirstStepForEachCase(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux can run a development cluster")
+	}
+
+	_, rest, _ := strings.Cut(printedBy(t, "--help"), "First steps:\n")
+	section, _, _ := strings.Cut(rest, "\n\n")
+	steps := strings.Split(section, "\n")
+	if len(steps) != 2 || !strings.Contains(steps[0], "skein dev up") || !strings.Contains(steps[1], "skein machine add") {
+		t.Errorf("the first steps are %q, want dev up and machine add", steps)
+	}
+}
+
+func TestHelpSaysSwarmOnlyForTheCommandOrDockersProduct(t *testing.T) {
+	var help strings.Builder
+	root := wholeRoot()
+	root.SetOut(&help)
+
+	visit(root, func(c *cobra.Command) {
+		if c.CommandPath() == "skein migrate" {
+			return // It reads from Docker Swarm.
+		}
+
+		help.Reset()
+		if err := c.Help(); err != nil {
+			t.Fatal(err)
+		}
+
+		unwrapped := strings.Join(strings.Fields(help.String()), " ")
+		rest := strings.ReplaceAll(unwrapped, "skein swarm", "")
+		if strings.Contains(strings.ToLower(rest), "swarm") {
+			t.Errorf("the help of %q says swarm:\n%s", c.CommandPath(), &help)
+		}
+	})
+}
+
+// Typing --resolve-image always also updates databases, which a deploy without the flag does not.
+func TestHelpDoesNotShowAlwaysAsTheDefaultOfResolveImage(t *testing.T) {
+	for _, name := range []string{"deploy", "plan"} {
+		t.Run(name, func(t *testing.T) {
+			help := strings.Join(strings.Fields(printedBy(t, name, "--help")), " ")
+			if strings.Contains(help, `(default "always")`) || !strings.Contains(help, "except for databases with data") {
+				t.Errorf("the help misstates the default: %s", help)
 			}
 		})
 	}

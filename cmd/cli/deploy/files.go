@@ -38,6 +38,9 @@ func readerFlags(cmd *cobra.Command) *files {
 	return f
 }
 
+const resolveUsage = "When to look up image tags in their registries: always, changed or never " +
+	"(default: as pull_policy says, or else always, except for databases with data)"
+
 func fileFlags(cmd *cobra.Command) *files {
 	f, fs := readerFlags(cmd), cmd.Flags()
 	fs.StringArrayVarP(&f.in.Files, "file", "f", nil, `Compose file, or "-" for standard input (default: as at the stack's last deploy, or compose.yaml and compose.override.yaml)`)
@@ -47,7 +50,8 @@ func fileFlags(cmd *cobra.Command) *files {
 	fs.StringVar(&f.ImagesFrom, "images-from", "", "Build nothing, and run the images that this stack's last good revision has built")
 	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
 	fs.BoolVar(&f.RegistryAuth, "with-registry-auth", false, "Send your logins to registries to the nodes")
-	fs.StringVar(&f.ResolveImage, "resolve-image", "always", "Resolve image tags to digests: always, changed or never")
+	fs.StringVar(&f.ResolveImage, "resolve-image", "always", resolveUsage)
+	fs.Lookup("resolve-image").DefValue = "" // Help must not show "always", because typing that also updates databases.
 	fs.StringArrayVar(&f.RestoreSecrets, "restore-secret", nil, restoreUsage)
 	f.preview.add(fs)
 	return f
