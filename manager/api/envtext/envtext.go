@@ -15,12 +15,24 @@ var ourFields = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\{\{([^}]*[^\w}])?(\.(Service|Node|Task)\.|index \. "(Service|Node|Task)")`)
 })
 
-// Is reports whether NAME=VALUE has {{ and is no template: it names no field of a task, and cannot be expanded. One that names such a field
-// stays a template when it is misspelt, so that its user learns of it.
+// indirectFields finds the rarer ways to reach such a field: {{index .Task "Slot"}} and {{(.Task).Slot}}.
+var indirectFields = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\{\{[^}]*(\bindex\b[^}]*\b(Service|Node|Task)\b|\.(Service|Node|Task)\s*\)\.)`)
+})
+
+// Is reports whether NAME=VALUE has {{ and is no template. A template names a field of a task, or escapes its braces as in {{"{{"}}.
+// One that names such a field stays a template when it is misspelt, so that its user learns of it.
 func Is(variable string) bool {
 	if !strings.Contains(variable, "{{") || ourFields().MatchString(variable) {
 		return false
 	}
-	_, err := api.ExpandTemplate(variable, (&api.TemplateTask{Slot: 1}).Values(), nil)
-	return err != nil
+
+	expanded, err := api.ExpandTemplate(variable, (&api.TemplateTask{Slot: 1}).Values(), nil)
+	if err != nil {
+		return true
+	}
+
+	// An app's own template may happen to be valid here, as {{.}} and {{/* a comment */}} are. It must arrive as it was typed.
+	escapesBraces := strings.Contains(expanded, "{{")
+	return !escapesBraces && !indirectFields().MatchString(variable)
 }

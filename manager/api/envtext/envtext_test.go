@@ -22,7 +22,16 @@ func TestIs(t *testing.T) {
 		"{{.Task.Slots}}":                     false,
 		"{{.Task.Slot":                        false,
 		`{{"{{"}} .Suffix }}`:                 false,
-		`{{printf "%s" "without any field"}}`: false,
+		`{{printf "%s" "without any field"}}`: true,
+		`Hi {{"x"}} {{/* c */}}`:              true,
+		"Hello {{.}}":                         true,
+		"{{ .Service }} is down":              true,
+		"pass{{1}}word":                       true,
+		`{{"{{"}}.Task.Slot}}`:                false,
+		"{{`{{ user.name }}`}}":               false,
+		`{{index .Task "Slot"}}`:              false,
+		"{{(.Task).Slot}}":                    false,
+		`{{index .Node "of the app" 1 2}}`:    true,
 	} {
 		if got := Is("A=" + value); got != want {
 			t.Errorf("%s: text is %v, want %v", value, got, want)
