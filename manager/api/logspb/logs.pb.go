@@ -33,6 +33,7 @@ type Query struct {
 	Services      []string               `protobuf:"bytes,6,rep,name=services,proto3" json:"services,omitempty"`                                // names; none: all
 	Stacks        []string               `protobuf:"bytes,7,rep,name=stacks,proto3" json:"stacks,omitempty"`                                    // by the container's label; none: all
 	StackServices []string               `protobuf:"bytes,8,rep,name=stack_services,json=stackServices,proto3" json:"stack_services,omitempty"` // ids of services that are in these stacks, whatever their containers say
+	Task          string                 `protobuf:"bytes,9,opt,name=task,proto3" json:"task,omitempty"`                                        // its id; empty: all. A node of 0.16.0 ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -123,11 +124,20 @@ func (x *Query) GetStackServices() []string {
 	return nil
 }
 
+func (x *Query) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
 type Found struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Matches       []*Match               `protobuf:"bytes,1,rep,name=matches,proto3" json:"matches,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`      // older matches were left out
-	Problem       string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"` // why not all logs were read
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Matches []*Match               `protobuf:"bytes,1,rep,name=matches,proto3" json:"matches,omitempty"`
+	More    bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`      // older matches were left out
+	Problem string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"` // why not all logs were read
+	// The time of the oldest line that was read, in unix nanos, or 0 if there was none. A node of 0.16.0 leaves it unset.
+	Oldest        *int64 `protobuf:"varint,4,opt,name=oldest,proto3,oneof" json:"oldest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -181,6 +191,13 @@ func (x *Found) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *Found) GetOldest() int64 {
+	if x != nil && x.Oldest != nil {
+		return *x.Oldest
+	}
+	return 0
 }
 
 type Match struct {
@@ -288,7 +305,7 @@ var File_logs_proto protoreflect.FileDescriptor
 const file_logs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"logs.proto\x12\rskein.logs.v1\"\xd4\x01\n" +
+	"logs.proto\x12\rskein.logs.v1\"\xe8\x01\n" +
 	"\x05Query\x12\x14\n" +
 	"\x05audit\x18\x01 \x01(\bR\x05audit\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\tR\apattern\x12\x14\n" +
@@ -297,11 +314,14 @@ const file_logs_proto_rawDesc = "" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x1a\n" +
 	"\bservices\x18\x06 \x03(\tR\bservices\x12\x16\n" +
 	"\x06stacks\x18\a \x03(\tR\x06stacks\x12%\n" +
-	"\x0estack_services\x18\b \x03(\tR\rstackServices\"e\n" +
+	"\x0estack_services\x18\b \x03(\tR\rstackServices\x12\x12\n" +
+	"\x04task\x18\t \x01(\tR\x04task\"\x8d\x01\n" +
 	"\x05Found\x12.\n" +
 	"\amatches\x18\x01 \x03(\v2\x14.skein.logs.v1.MatchR\amatches\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xbe\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x1b\n" +
+	"\x06oldest\x18\x04 \x01(\x03H\x00R\x06oldest\x88\x01\x01B\t\n" +
+	"\a_oldest\"\xbe\x01\n" +
 	"\x05Match\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\fR\x04text\x12\x16\n" +
@@ -349,6 +369,7 @@ func file_logs_proto_init() {
 	if File_logs_proto != nil {
 		return
 	}
+	file_logs_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

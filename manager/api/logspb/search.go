@@ -26,9 +26,9 @@ const (
 	maxPattern = 1024
 )
 
-// ParseQuery reads the parameters pattern, since, until (RFC 3339), limit, service and stack.
+// ParseQuery reads the parameters pattern, since, until (RFC 3339), limit, service, stack and task.
 func ParseQuery(v url.Values, audit bool) (*Query, error) {
-	q := &Query{Audit: audit, Pattern: v.Get("pattern"), Services: v["service"], Stacks: v["stack"]}
+	q := &Query{Audit: audit, Pattern: v.Get("pattern"), Services: v["service"], Stacks: v["stack"], Task: v.Get("task")}
 	if len(q.Pattern) > maxPattern {
 		return nil, errkind.Invalid("the pattern has more than %d bytes", maxPattern)
 	}
@@ -65,11 +65,23 @@ func (f *Found) Trim(limit uint32) {
 	}
 }
 
+// NoteRead lowers Oldest to the time of a line, in unix nanos.
+func (f *Found) NoteRead(at int64) {
+	if f.Oldest == nil {
+		f.Oldest = new(int64)
+	}
+	if at != 0 && (*f.Oldest == 0 || at < *f.Oldest) {
+		*f.Oldest = at
+	}
+}
+
 // Result is the answer of GET /skein/logs, with Line, and of GET /skein/audit, with AuditEntry.
 type Result[T any] struct {
 	Items    []T      // the oldest first
 	More     bool     // older ones were left out
 	Problems []string `json:",omitempty"` // nodes that were not searched, or not completely
+	// Oldest is the time of the oldest line of a task that was searched. It is absent with More, and if a node did not tell it.
+	Oldest time.Time `json:",omitzero"`
 }
 
 // Line is a line of a task's log.
@@ -99,7 +111,13 @@ func (f *Found) Lines(problems []string) Result[Line] {
 	for _, m := range f.Matches {
 		lines = append(lines, Line{time.Unix(0, m.Time).UTC(), m.Node, m.Stack, m.Service, m.Task, string(m.Text), m.Stderr})
 	}
-	return Result[Line]{lines, f.More, problems}
+
+	result := Result[Line]{Items: lines, More: f.More, Problems: problems}
+	// A node that has enough matches skips older lines, so what it has read no longer tells where its logs begin.
+	if f.GetOldest() != 0 && !f.More {
+		result.Oldest = time.Unix(0, f.GetOldest()).UTC()
+	}
+	return result
 }
 
 // AuditEntries returns the matches of a search in audit logs.
@@ -112,5 +130,5 @@ func (f *Found) AuditEntries(problems []string) Result[AuditEntry] {
 			entries = append(entries, e)
 		}
 	}
-	return Result[AuditEntry]{entries, f.More, problems}
+	return Result[AuditEntry]{Items: entries, More: f.More, Problems: problems}
 }
