@@ -289,7 +289,7 @@ var (
 	ListSeries = add[None, []series.Series]("GET /skein/series", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "kind ref since", Doc: "Tells what the `cluster`, a `node`, a `stack`, a `service` or a `task` used in the duration `since`, and what stops if a node is lost."})
 	SearchLogs = add[None, logspb.Result[logspb.Line]]("GET /skein/logs", Row{By: Leader, Right: MaySearchLogs,
-		Query: "pattern since until limit service stack", Doc: "Searches the logs of tasks. Times are in RFC 3339."})
+		Query: "pattern since until limit service stack task", Doc: "Searches the logs of tasks. Times are in RFC 3339. `task` is the full id of one."})
 	SearchAudit = add[None, logspb.Result[logspb.AuditEntry]]("GET /skein/audit", Row{By: Leader,
 		Query: "pattern since until limit", Doc: "Searches the audit logs. A node in no cluster searches its own."})
 	ListRequests = add[None, requestspb.Result]("GET /skein/requests", Row{By: Leader, Right: MayListRequests,
