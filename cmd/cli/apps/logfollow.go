@@ -24,11 +24,15 @@ var (
 )
 
 // printNew follows all services. Their past lines were requested at the time began.
-func printNew(ctx context.Context, logs []*serviceLog, began time.Time, emit func(logLine) error) {
+func printNew(ctx context.Context, logs []*serviceLog, flags logFlags, began time.Time, emit func(logLine) error) {
 	output := &followOutput{emit: emit}
 	var reading sync.WaitGroup
 	for _, log := range logs {
-		reading.Go(func() { log.err = log.follow(ctx, log.resumeAt(began), output) })
+		follow := log.follow
+		if log.err != nil && flags.tail > 0 {
+			follow = log.followWithLateTails
+		}
+		reading.Go(func() { log.err = follow(ctx, log.resumeAt(began), output) })
 	}
 	reading.Wait()
 }

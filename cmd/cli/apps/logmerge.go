@@ -23,6 +23,7 @@ type logQuery struct {
 	follow   bool      // without regard to --tail
 	resume   time.Time // if set, it replaces --since
 	lastLine bool      // only that of each task
+	isRepeat bool      // of the past lines, while the log is being followed
 }
 
 // logReader reads the log of one service. Unless it follows, the lines come in order of time.
@@ -62,7 +63,7 @@ func mergeLogs(ctx context.Context, readers []logReader, flags logFlags, emit fu
 		return err
 	}
 	if flags.follow {
-		printNew(ctx, logs, began, emit)
+		printNew(ctx, logs, flags, began, emit)
 	}
 
 	if ctx.Err() != nil {

@@ -96,7 +96,7 @@ func (s *logSource) read(ctx context.Context, q logQuery, emit func(logLine) err
 		err = s.emitLines(ctx, stream, emit)
 	}
 
-	if !q.follow && !isOpen && !errdefs.IsUnavailable(err) {
+	if !q.follow && !q.isRepeat && !isOpen && !errdefs.IsUnavailable(err) {
 		s.rejection = err
 	}
 
