@@ -62,3 +62,40 @@ func TestKeepAndSearch(t *testing.T) {
 		want(&logspb.Query{Pattern: "0"}, "r0 false")
 	})
 }
+
+func TestSearchTellsTheOldestLine(t *testing.T) {
+	for _, test := range []struct {
+		name        string
+		query       *logspb.Query
+		wantMatches int
+		wantOldest  time.Duration // after the first line of all; negative for none
+	}{
+		{name: "of all logs, although it does not match", query: &logspb.Query{Pattern: "4"}, wantMatches: 2},
+		{name: "without a match", query: &logspb.Query{Pattern: "absent"}},
+		{name: "of one task", query: &logspb.Query{Pattern: "4", Task: "b"}, wantMatches: 1, wantOldest: 5 * time.Second},
+		{name: "without a log", query: &logspb.Query{Pattern: "4", Task: "c"}, wantOldest: -1},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				older := logged(t, "a")
+				newer := logged(t, "b")
+				s := New(Config{Dir: t.TempDir(), Tasks: func() []Task { return []Task{newer, older} }})
+
+				test.query.Limit = 10
+				found, err := s.Search(t.Context(), test.query)
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				want := start.Add(test.wantOldest).UnixNano()
+				if test.wantOldest < 0 {
+					want = 0
+				}
+				if found.Oldest == nil || found.GetOldest() != want || len(found.Matches) != test.wantMatches {
+					t.Errorf("got %v, want %d matches and the oldest line at %d", found, test.wantMatches, want)
+				}
+			})
+		})
+	}
+}

@@ -40,7 +40,7 @@ func (s *Store) Search(ctx context.Context, q *logspb.Query) (*logspb.Found, err
 	case <-ctx.Done():
 		return &logspb.Found{Problem: "other searches keep it busy: try again"}, nil
 	}
-	found := &logspb.Found{}
+	found := &logspb.Found{Oldest: new(int64)}
 	for _, t := range s.sources(q) {
 		err := search(ctx, t, q, matches, found)
 		if ctx.Err() != nil {
@@ -66,6 +66,7 @@ func search(ctx context.Context, t Task, q *logspb.Query, matches func([]byte) b
 		o.Tail = int(q.Limit) + 1
 	}
 	return logs.Read(ctx, t.Path, o, func(l logs.Line) error {
+		found.NoteRead(l.Time.UnixNano())
 		if text := bytes.TrimRight(l.Text, "\r\n"); matches(text) {
 			found.Matches = append(found.Matches, &logspb.Match{
 				Time: l.Time.UnixNano(), Text: bytes.Clone(text), Stderr: l.Stream == "stderr", Task: t.Name, Service: t.Service, ServiceId: t.ServiceID, Stack: t.Stack,
@@ -100,7 +101,13 @@ func (s *Store) sources(q *logspb.Query) (tasks []Task) {
 	return slices.DeleteFunc(append(here, tasks...), func(t Task) bool {
 		twice := seen[t.ID]
 		seen[t.ID] = true
-		return twice || t.Path == "" || q.Services != nil && !slices.Contains(q.Services, t.Service) ||
-			q.Stacks != nil && !slices.Contains(q.Stacks, t.Stack) && !slices.Contains(q.StackServices, t.ServiceID)
+		return twice || t.Path == "" || !isAbout(q, t)
 	})
+}
+
+func isAbout(q *logspb.Query, t Task) bool {
+	isTask := q.Task == "" || q.Task == t.ID
+	isOfService := q.Services == nil || slices.Contains(q.Services, t.Service)
+	isOfStack := q.Stacks == nil || slices.Contains(q.Stacks, t.Stack) || slices.Contains(q.StackServices, t.ServiceID)
+	return isTask && isOfService && isOfStack
 }

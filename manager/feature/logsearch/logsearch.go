@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,7 +61,7 @@ func handler[T any](env feature.Env, audit bool, answer func(*logspb.Found, []st
 			})
 		}
 		_ = calls.Wait() // errors are in the answer
-		slices.Sort(s.problems)
+		s.finish()
 
 		if !audit && r.Query.Has(logfollow.HideQuery) {
 			if err := s.hideCredentials(env.Store, r.Query[logfollow.UnhiddenStackQuery]); err != nil {
@@ -78,6 +79,8 @@ type search struct {
 	mu       sync.Mutex
 	found    logspb.Found
 	problems []string
+	// lacksOldest is set if a node of 0.16.0 was searched, whose logs may begin earlier than all others.
+	lacksOldest bool
 }
 
 func (s *search) merge(n *store.Node, found *logspb.Found) {
@@ -90,12 +93,30 @@ func (s *search) merge(n *store.Node, found *logspb.Found) {
 		if stack, ok := s.stacks[m.ServiceId]; ok { // rights follow the service while it exists
 			m.Stack = stack
 		}
-		if m.Node = n.Hostname; s.query.Stacks == nil || slices.Contains(s.query.Stacks, m.Stack) {
+		m.Node = n.Hostname
+
+		isOfStack := s.query.Stacks == nil || slices.Contains(s.query.Stacks, m.Stack)
+		isOfTask := s.query.Task == "" || strings.HasSuffix(m.Task, "."+s.query.Task) // A node of 0.16.0 has searched the others too.
+		if isOfStack && isOfTask {
 			s.found.Matches = append(s.found.Matches, m)
 		}
 	}
 	s.found.More = s.found.More || found.More
 	s.found.Trim(s.query.Limit)
+
+	s.found.NoteRead(found.GetOldest())
+	hasSearched := found.Problem == "" || len(found.Matches) > 0
+	if hasSearched && found.Oldest == nil {
+		s.lacksOldest = true
+	}
+}
+
+// finish follows the last merge.
+func (s *search) finish() {
+	slices.Sort(s.problems)
+	if s.lacksOldest {
+		s.found.Oldest = nil
+	}
 }
 
 func ask(ctx context.Context, env feature.Env, n *store.Node, q *logspb.Query) (found *logspb.Found, err error) {
