@@ -122,6 +122,12 @@ func (c *Catalog) undoOfNaming(svc *store.Service, spec *swarm.ServiceSpec, anon
 	return &renaming{n, from}
 }
 
+// ReturnsToAnonymous reports whether some data has got its name by a naming that the service's spec undoes, so that the service keeps it.
+func (c *Catalog) ReturnsToAnonymous(w Written, svc *store.Service) bool {
+	undo := c.renamingTo(svc, svc.Spec, volume.UnnamedName(svc.Name, c.onlySlot(svc.Name), w.target))
+	return undo != nil && undo.from.Name == w.name
+}
+
 // PresentNames returns the names that renamed volumes have now, by their former ones.
 func (c *Catalog) PresentNames() map[string]string {
 	present := map[string]string{}

@@ -48,6 +48,45 @@ func TestARollbackAfterANamingWithoutRenaming(t *testing.T) {
 	}
 }
 
+func TestWhichDataReturnsToAnAnonymousVolume(t *testing.T) {
+	for _, test := range []struct {
+		name         string
+		wasAnonymous bool
+	}{
+		{name: "it has got its name later", wasAnonymous: true},
+		{name: "it always had a name"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			b := newBlog(t)
+			named := blogService("db", namedData)
+			if test.wasAnonymous {
+				b.put(blogService("db"))
+				anonymous := anonymousAt("/data")
+				task := b.run("db", "a", anonymous)
+				b.put(named)
+				task, renamed, _ := b.rename(task, anonymous, "data", volume.Named)
+				b.claim(task, renamed)
+			} else {
+				b.put(named)
+				b.run("db", "a", found("y", "1")[0])
+			}
+
+			var written []volumes.Written
+			b.read(func(tx store.ReadTx, k *volumes.Catalog) { written = k.WrittenBy(tx.ServiceByName(named.Name).Spec) })
+			if len(written) != 1 {
+				t.Fatalf("written: %v", written)
+			}
+
+			b.put(blogService("db"))
+			b.read(func(tx store.ReadTx, k *volumes.Catalog) {
+				if got := k.ReturnsToAnonymous(written[0], tx.ServiceByName(named.Name)); got != test.wasAnonymous {
+					t.Errorf("got %v", got)
+				}
+			})
+		})
+	}
+}
+
 func TestUndoFollowsANaming(t *testing.T) {
 	b := newBlog(t)
 	b.put(blogService("db"))

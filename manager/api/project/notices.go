@@ -26,7 +26,7 @@ type PlanNotice struct {
 	Refuses bool `json:",omitempty"`
 	// Allow is the name that lifts the refusal, if it can be lifted: see Risk.
 	Allow string `json:",omitempty"`
-	// Code names the rule behind such a refusal.
+	// Code names the rule behind such a refusal. "other-data" is no refusal: a person should confirm that rollback.
 	Code RiskCode `json:",omitempty"`
 	// AboutData marks a notice about volumes, bound paths or backups.
 	AboutData bool `json:",omitempty"`

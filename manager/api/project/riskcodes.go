@@ -66,6 +66,10 @@ const (
 	RiskMistakenName   RiskCode = "mistaken-name"
 )
 
+// RiskOtherData marks the notice of a rollback, or of one service's update, that gives a service other data than it uses now. It refuses
+// nothing, and no rule has it: a client asks its user before it goes on.
+const RiskOtherData RiskCode = "other-data"
+
 // RiskOther stands for a risk of a client of another release, which has no code or an unknown one.
 const RiskOther RiskCode = "other"
 

@@ -103,8 +103,19 @@ func (c *cluster) checkRule(code project.RiskCode, cases ruleCases) {
 	}
 }
 
-// refusalsOf asks the plan route as an admin. Unlike the rig's own, these nodes have disks, backups and every built image.
+// refusalsOf asks the plan route as an admin.
 func (c *cluster) refusalsOf(r planRequest) []project.PlanNotice {
+	c.Helper()
+
+	query, err := url.ParseQuery(r.review.Query())
+	c.must(nil, err)
+	plan := c.planOnNodes(r, post+"plan", feature.Request{Ref: cmp.Or(r.stack, "shop"), Query: query, Body: ledger.Encode(r.file), Author: r.author})
+
+	return slices.DeleteFunc(plan.Notices, func(n project.PlanNotice) bool { return !n.Refuses })
+}
+
+// planOnNodes asks a route for a plan. Unlike the rig's own, these nodes have the disks and backups of r, and every built image.
+func (c *cluster) planOnNodes(r planRequest, route string, request feature.Request) project.Plan {
 	c.Helper()
 
 	listener := bufconn.Listen(1 << 16)
@@ -125,12 +136,9 @@ func (c *cluster) refusalsOf(r planRequest) []project.PlanNotice {
 	hasEveryImage := func(string) bool { return true }
 	routes := New(env, cfg, c.answers, hasEveryImage).Routes
 
-	query, err := url.ParseQuery(r.review.Query())
+	plan, err := routes[route](c.Context(), request)
 	c.must(nil, err)
-	plan, err := routes[post+"plan"](c.Context(), feature.Request{Ref: cmp.Or(r.stack, "shop"), Query: query, Body: ledger.Encode(r.file), Author: r.author})
-	c.must(nil, err)
-
-	return slices.DeleteFunc(plan.(project.Plan).Notices, func(n project.PlanNotice) bool { return !n.Refuses })
+	return plan.(project.Plan)
 }
 
 // backupDirectory is the node of a backup target.

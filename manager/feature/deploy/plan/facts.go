@@ -22,7 +22,7 @@ import (
 
 // noteWrittenData must run before the plan writes to its copy of the cluster, or replaces binds.
 func (p *planner) noteWrittenData(context.Context) error {
-	if !p.isGated() {
+	if !p.isGated() && !p.tellsOfOtherData() {
 		return nil
 	}
 
@@ -31,7 +31,8 @@ func (p *planner) noteWrittenData(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		catalog := volumes.Open(tx, placement.Fits)
 		for name, svc := range p.former(tx).Services {
-			if svc.Spec != nil {
+			isLeftAlone := p.Intent == project.IntentOneService && name != p.Services[0].Spec.Name
+			if svc.Spec != nil && !isLeftAlone {
 				footprint := catalog.FootprintOf(svc.Spec, p.Client.ImageDirectories[name].Deployed)
 				p.facts.Footprints[name] = footprint
 				p.facts.Written[name] = slices.DeleteFunc(footprint.Written, p.uploadsInPlaceOf)
@@ -70,7 +71,7 @@ func (p *planner) noteFailover(context.Context) error {
 
 // gatherAddedFiles asks the nodes about the files that the plan would leave behind, if any. It runs outside the turn of plans.
 func (m *Maker) gatherAddedFiles(ctx context.Context, p *planner) error {
-	if !p.isGated() {
+	if !p.isGated() && !p.tellsOfOtherData() {
 		return nil
 	}
 

@@ -17,6 +17,12 @@ import (
 // of variables meets only the rule for logins.
 func (p *planner) isGated() bool { return p.Intent.BringsFiles() && !p.isPreview }
 
+// tellsOfOtherData reports whether the plan says which written data it leaves behind, in place of refusing that. The rollback of a single
+// service is planned as its update.
+func (p *planner) tellsOfOtherData() bool {
+	return p.Intent.Is(project.IntentRollback, project.IntentOneService)
+}
+
 // asChange returns the plan as far as it is made.
 func (p *planner) asChange(tx store.ReadTx) *review.Change {
 	return &review.Change{
@@ -44,8 +50,17 @@ func (m *Maker) noticesForAuthor(ctx context.Context, p *planner) (notices []pro
 	if p.Intent == project.IntentVariables {
 		return nil, p.judgeVariables()
 	}
+
+	if err := m.gatherAddedFiles(ctx, p); err != nil {
+		return nil, err
+	}
+	if p.tellsOfOtherData() {
+		if err := p.cluster.View(func(tx store.ReadTx) { notices = p.asChange(tx).OtherDataNotices() }); err != nil {
+			return nil, err
+		}
+	}
 	if p.Intent.EditsRunningSpecs() {
-		return nil, nil
+		return notices, nil
 	}
 
 	uncounted, err := m.gatherBackupFacts(ctx, p)
@@ -57,9 +72,6 @@ func (m *Maker) noticesForAuthor(ctx context.Context, p *planner) (notices []pro
 	}
 
 	if err := m.gatherPathFacts(ctx, p); err != nil {
-		return nil, err
-	}
-	if err := m.gatherAddedFiles(ctx, p); err != nil {
 		return nil, err
 	}
 

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/manager/feature/deploy/ledger"
 	"skein/manager/placement"
 	"skein/manager/volumes"
@@ -33,7 +34,9 @@ func (c *Change) FilesQuestions() (questions []volumes.FilesQuestion) {
 		inDoubt = append(inDoubt, d.data)
 	}
 	for _, st := range c.Steps {
-		inDoubt = append(inDoubt, c.splitBy(st)...)
+		if c.Intent.BringsFiles() { // No other plan meets that rule.
+			inDoubt = append(inDoubt, c.splitBy(st)...)
+		}
 	}
 
 	for _, data := range inDoubt {
@@ -51,16 +54,21 @@ func (c *Change) FilesQuestions() (questions []volumes.FilesQuestion) {
 // replacedStorageRisks finds the paths with written files that would show other files.
 func (c *Change) replacedStorageRisks() (risks []project.Risk) {
 	for _, d := range c.doubts() {
-		examples := c.AddedFiles.Quote(d.data)
-		switch {
-		case examples != "":
-			d.risk.Cause += ". It has files such as " + examples
-			risks = append(risks, d.risk)
-		case d.needsProof && !c.AddedFiles.ProveEmpty(d.data):
-			risks = append(risks, d.risk)
+		if !c.confirms(d) {
+			continue
 		}
+
+		if examples := c.AddedFiles.Quote(d.data); examples != "" {
+			d.risk.Cause += ". It has files such as " + examples
+		}
+		risks = append(risks, d.risk)
 	}
 	return risks
+}
+
+// confirms reports whether a doubt stands after the nodes' answers.
+func (c *Change) confirms(d doubt) bool {
+	return c.AddedFiles.Quote(d.data) != "" || d.needsProof && !c.AddedFiles.ProveEmpty(d.data)
 }
 
 // splitFilesRisks finds the services whose first further replicas would not have the files of the one that runs.
@@ -89,6 +97,19 @@ func (c *Change) footprintOf(service string) volumes.Footprint {
 
 func (c *Change) doubts() (doubts []doubt) {
 	catalog := volumes.Open(c.Cluster, placement.Fits)
+	for _, loss := range c.losses(catalog) {
+		doubts = append(doubts, c.doubtOf(loss))
+	}
+	return append(doubts, c.renamedStackDoubts(catalog)...)
+}
+
+// serviceLoss is a path at which a service would see other files.
+type serviceLoss struct {
+	volumes.Loss
+	service string
+}
+
+func (c *Change) losses(catalog *volumes.Catalog) (losses []serviceLoss) {
 	for _, st := range c.Steps {
 		svc := c.Cluster.ServiceByName(st.Name) // nil if the forecast has ended before its turn
 		if svc == nil || st.Action != project.Create && st.Action != project.Update {
@@ -100,30 +121,54 @@ func (c *Change) doubts() (doubts []doubt) {
 			isNextRelease := loss.IsHostPath() && c.bindsCheckoutAt(svc.Spec, loss.Path)
 			isHandedOver := loss.Kind == volumes.Unmounted && c.takesOver(loss.Written)
 			if !isNextRelease && !isHandedOver {
-				doubts = append(doubts, doubtOf(st.Name, loss))
+				losses = append(losses, serviceLoss{Loss: loss, service: st.Name})
 			}
 		}
 	}
-	return append(doubts, c.renamedStackDoubts(catalog)...)
+	return losses
 }
 
-func doubtOf(service string, loss volumes.Loss) doubt {
+func (c *Change) doubtOf(loss serviceLoss) doubt {
 	d := doubt{data: loss.Written, risk: project.Risk{
 		Name:  loss.Name(),
-		Cause: fmt.Sprintf("service %s may start without its data: %s is in %s, and would be in %s", service, loss.Path, loss.Written, loss.Next),
+		Cause: fmt.Sprintf("service %s may start without its data: %s is in %s, and would be in %s", loss.service, loss.Path, loss.Written, loss.Next),
 	}}
 
 	switch loss.Kind {
 	case volumes.Replaced:
 		d.needsProof = true
 		d.risk.Fix = "Undo that change, or first restore a backup to the new place"
+		if c.isRenamedVolume(loss) {
+			d.risk.Fix = fmt.Sprintf(`To keep that data, declare the new volume as "{name: %s, external: true}". Or undo that change, `+
+				"or first restore a backup to the new volume", loss.Name())
+		}
 	case volumes.Unmounted:
 		d.risk.Fix = "Mount it at that path again, and check the path for a typo"
 	case volumes.Covered:
-		d.risk.Name = service + ":" + loss.Path
+		d.risk.Name = loss.service + ":" + loss.Path
 		d.risk.Fix = fmt.Sprintf(`Save them with "skein cp -a %s saved", and after the deploy put them back with "skein cp -a saved/. %[1]s"`, d.risk.Name)
 	}
 	return d
+}
+
+// isRenamedVolume reports whether one plain volume takes the place of another. A template is none: with a fixed name, all replicas would
+// get the same volume.
+func (c *Change) isRenamedVolume(loss serviceLoss) bool {
+	isPlain := func(m mount.Mount) bool {
+		return volume.StorageOf(m).Kind == volume.StorageNamed && !volume.IsTemplate(m.Source)
+	}
+
+	for _, former := range ledger.MountsOfSpec(c.Former.Services[loss.service].Spec) {
+		if !isPlain(former) || former.Source != loss.Name() {
+			continue
+		}
+		for _, next := range ledger.MountsOfSpec(c.Target.Services[loss.service].Spec) {
+			if isPlain(next) && next.Target == former.Target && next.Source != former.Source {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // takesOver reports whether a service begins to write to some data at the path where another one has had it, as when a worker takes a job
