@@ -17,7 +17,8 @@ import (
 
 // ReturnToLastGood makes Docker's service rollback, when it runs next, return to the last version that worked.
 func ReturnToLastGood(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) error {
-	return command.WithAPIClient(&lastGoodClient{APIClient: docker.Client(), daemon: c, cmd: cmd, ask: docker.In().IsTerminal()})(docker)
+	yes, _ := cmd.Flags().GetBool("yes")
+	return command.WithAPIClient(&lastGoodClient{APIClient: docker.Client(), daemon: c, cmd: cmd, ask: !yes && output.CanAsk(cmd)})(docker)
 }
 
 // lastGoodClient sits between Docker's command and the daemon.
@@ -31,17 +32,16 @@ type lastGoodClient struct {
 }
 
 func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (result client.ServiceUpdateResult, _ error) {
-	path := "/skein/services/" + id
-	var newest []endpoint.Revision
-	if err := c.daemon.Get(c.cmd, path+"/revisions?limit=1", &newest); err != nil {
+	current, err := c.currentRevision(id)
+	if err != nil {
 		return result, err
 	}
-	if len(newest) == 0 || newest[0].LastGood == nil {
+	if current.LastGood == nil {
 		// A job has no last good version, only its previous spec.
 		return c.APIClient.ServiceUpdate(ctx, id, o)
 	}
-	request := endpoint.RollbackRequest{To: *newest[0].LastGood, Version: o.Version.Index, LastGood: true}
-	if request.To == 0 && newest[0].Adjusts {
+	request := endpoint.RollbackRequest{To: *current.LastGood, Version: o.Version.Index, LastGood: true}
+	if request.To == 0 && current.Adjusts {
 		if err := c.confirmUndoOfAdjustment(o.Spec.Name); err != nil {
 			return result, err
 		}
@@ -51,8 +51,25 @@ func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.
 	if request.To == 0 {
 		return result, fmt.Errorf(`service %s has no earlier good version: "skein service history %[1]s" lists the revisions that --to takes`, o.Spec.Name)
 	}
-	err := c.daemon.Ask(c.cmd, http.MethodPost, path+"/rollback", request, &result)
+	err = c.daemon.Ask(c.cmd, http.MethodPost, "/skein/services/"+id+"/rollback", request, &result)
 	return result, err
+}
+
+func (c *lastGoodClient) currentRevision(id string) (endpoint.Revision, error) {
+	var newest []endpoint.Revision
+	if err := c.daemon.Get(c.cmd, "/skein/services/"+id+"/revisions?limit=1", &newest); err != nil || len(newest) == 0 {
+		return endpoint.Revision{}, err
+	}
+	return newest[0], nil
+}
+
+// revisionOf returns the one that ServiceUpdate would return to, or 0 for the previous spec.
+func (c *lastGoodClient) revisionOf(id string) uint64 {
+	current, _ := c.currentRevision(id) // ServiceUpdate reports the error.
+	if current.LastGood == nil {
+		return 0
+	}
+	return *current.LastGood
 }
 
 // confirmUndoOfAdjustment announces that scaling or a rotation is the only change left to roll back.

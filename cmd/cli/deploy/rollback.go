@@ -54,7 +54,17 @@ func (b *rollback) do(stack string) error {
 			return started, err
 		}
 
-		b.announce(plan)
+		request := request // This may run again, with another plan.
+		if b.asksAbout(plan) {
+			// Whoever is asked must see the plan, even with --quiet or with the output redirected.
+			b.printPlan(b.cmd.ErrOrStderr(), plan)
+			if err := b.confirmOtherData(); err != nil {
+				return started, err
+			}
+			request.Plan = plan.Digest // After a deploy in between, this would be another rollback than the confirmed one.
+		} else {
+			b.announce(plan)
+		}
 		b.endPlan()
 
 		err = b.post(stackPath(stack, "rollback"), request, &started)
@@ -66,7 +76,7 @@ func (b *rollback) do(stack string) error {
 func RollbackCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "rollback [OPTIONS] STACK", Short: rollbackShort, Long: rollbackLong + exitCodes, Args: cobra.ExactArgs(1)}
 	b := rollbackFlags(newRun(c, cmd).withStartFlags().withCredentialsFlag(), cmd)
-	cmd.Flags().BoolP("yes", "y", false, "Accepted for scripts: a rollback never prompts")
+	addRollbackYesFlag(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.do(args[0]) }
 	return cmd
 }

@@ -50,6 +50,16 @@ func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.
 			return errors.New("--show-credentials needs --plan")
 		}
 
+		if rollsBack, _ := cmd.Flags().GetBool("rollback"); rollsBack {
+			before, err := docker.Client().ServiceInspect(cmd.Context(), args[0], client.ServiceInspectOptions{})
+			if err != nil {
+				return err
+			}
+			if err := r.reviewServiceRollback(before.Service, 0); err != nil {
+				return err
+			}
+		}
+
 		writes, err := r.send(docker, update, args, project.ServiceUpdate)
 		if err != nil || r.detach {
 			return err
@@ -97,19 +107,28 @@ func kindOfUpdate(flags *pflag.FlagSet, formerReplicas uint64) project.ServiceCh
 
 // ExtendServiceRollback has service rollback end by the managers' verdict. Call it after the command has got --to.
 func ExtendServiceRollback(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) {
+	addRollbackYesFlag(cmd)
 	rollback := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		before, err := docker.Client().ServiceInspect(cmd.Context(), args[0], client.ServiceInspectOptions{})
+		if err != nil {
+			return err
+		}
+
 		// A rollback to a revision does not go through Docker's client, so send does not see it.
 		var toRevision []serviceWrite
+		to, _ := cmd.Flags().GetUint64("to")
 		if cmd.Flags().Changed("to") {
-			before, err := docker.Client().ServiceInspect(cmd.Context(), args[0], client.ServiceInspectOptions{})
-			if err != nil {
-				return err
-			}
 			toRevision = append(toRevision, writeOf(project.ServiceRollback, before.Service))
+		} else if lastGood, isChosen := docker.Client().(*lastGoodClient); isChosen {
+			to = lastGood.revisionOf(before.Service.ID)
 		}
 
 		r := newRun(c, cmd)
+		if err := r.reviewServiceRollback(before.Service, to); err != nil {
+			return err
+		}
+
 		writes, err := r.send(docker, rollback, args, project.ServiceRollback)
 		if err != nil || r.detach {
 			return err
