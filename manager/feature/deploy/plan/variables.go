@@ -91,7 +91,7 @@ func (p *planner) noteOverridden(names, reported []string) {
 	isNew := func(name string) bool { return !slices.Contains(reported, name) }
 	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{
 		Severity: project.Informs,
-		Text:     fmt.Sprintf(`%.1000s: the value from "skein env set" overrides the one in this folder`, strings.Join(names, ", ")),
+		Text:     fmt.Sprintf(`%.1000s: the value from "skein env set" overrides the one that this deploy brings`, strings.Join(names, ", ")),
 		Routine:  !slices.ContainsFunc(names, isNew),
 	})
 }
