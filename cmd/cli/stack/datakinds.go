@@ -2,6 +2,7 @@ package stack
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -59,6 +60,9 @@ func (k dataKind) check(ctx context.Context, d Data) error {
 	switch {
 	case d.External:
 	case errdefs.IsNotFound(err) && len(d.Data) == 0 && d.Driver == nil:
+		if d.ifMissing != "" {
+			return errors.New(d.ifMissing)
+		}
 		return fmt.Errorf("%s %s is empty: give it at least one byte", k.name, d.Name)
 	case errdefs.IsNotFound(err):
 		return nil

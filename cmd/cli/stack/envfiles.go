@@ -60,6 +60,9 @@ func ImportVariables(name string, r io.Reader) (values map[string]string, warnin
 	if err != nil {
 		return nil, nil, err
 	}
+	if len(values) == 0 {
+		return nil, nil, fmt.Errorf("%s: nothing to store: want lines of NAME=VALUE", name)
+	}
 
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if strings.HasPrefix(key, "COMPOSE_") {
@@ -69,7 +72,7 @@ func ImportVariables(name string, r io.Reader) (values map[string]string, warnin
 	}
 
 	if len(values) == 0 {
-		return nil, warnings, fmt.Errorf("%s has no variables: want lines of NAME=VALUE", name)
+		return nil, nil, fmt.Errorf("nothing to store: %s", strings.Join(warnings, "; "))
 	}
 	return values, warnings, nil
 }

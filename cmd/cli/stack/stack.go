@@ -103,7 +103,8 @@ type Data struct {
 	External bool
 	swarm.SecretSpec
 
-	file string // that a secret is read from
+	file      string // that a secret is read from
+	ifMissing string // the refusal of one that is meant to keep its content, if the cluster does not have it
 }
 
 func (s *Source) newStack(name string) *Stack {

@@ -46,12 +46,12 @@ func PrepareText(ctx context.Context, cli command.Cli, t Text, o Options) (*Depl
 	}
 	source, services, err := t.open(ctx, o.Name, deployed)
 	if err != nil {
-		return nil, err
+		return nil, t.explainBlanks(err, orZero(deployed.record))
 	}
 	o.Build = BuildNone
 	d, err := Prepare(ctx, cli, source, o)
 	if err != nil {
-		return nil, err
+		return nil, t.explainBlanks(err, orZero(deployed.record))
 	}
 	if d.readerOf(o.Name) == readerDocker {
 		fmt.Fprintln(cli.Err(), "The stack was read as by docker stack deploy. This file is read as by docker compose, which honours more keys.")

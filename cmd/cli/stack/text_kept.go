@@ -34,6 +34,7 @@ var keptKeys = map[string]string{
 const (
 	insteadOfBind  = "use a volume, a config, or an absolute path of the nodes"
 	notYetDeployed = noFolder + "the cluster has nothing to keep for this key: deploy it from the command line"
+	removedWithApp = noFolder + `the app was removed with what it had for this key: choose "Bring back" first, or deploy it from the command line`
 )
 
 // deployedApp is the stack that a Text edits. The zero value stands for a new one.
@@ -130,6 +131,24 @@ func (a *deployedApp) keepIn(s *Stack) {
 		a.keepImage(s, key)
 		a.keepBinds(s, key)
 	}
+
+	for section, wanted := range map[string]map[string]Data{"secrets": s.Secrets, "configs": s.Configs} {
+		for key, d := range wanted {
+			if treeValue(a.tree, section, key, "file") != nil {
+				d.ifMissing = a.whyNothingIsKept()
+				wanted[key] = d
+			}
+		}
+	}
+}
+
+// whyNothingIsKept is the refusal of an unchanged key whose files the cluster does not have.
+func (a *deployedApp) whyNothingIsKept() string {
+	canComeBack := len(a.services) == 0 && !orZero(a.record).Purged
+	if canComeBack {
+		return removedWithApp
+	}
+	return notYetDeployed
 }
 
 // keepImage gives a service the built image that is deployed. Its name may mean a newer build by now, as after a rollback.
@@ -173,7 +192,7 @@ func (a *deployedApp) keepBinds(s *Stack, key string) {
 			m.Source = was.Source
 			mounts = append(mounts, m)
 		default:
-			s.refuse(notYetDeployed, "services", key, "volumes")
+			s.refuse(a.whyNothingIsKept(), "services", key, "volumes")
 		}
 	}
 	// Managers put files, and the tmpfs of each folder, at the end. In any other order the spec would differ, and tasks would restart.

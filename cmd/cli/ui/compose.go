@@ -37,18 +37,27 @@ type typedFile struct {
 // stackPattern has the names that can begin the name of a service, and stand in a path.
 var stackPattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]*$`)
 
-func (f typedFile) stackName() (string, error) {
-	name := f.Stack
-	for _, file := range slices.Backward(f.Files) {
-		if name != "" {
-			break
-		}
-
+// nameIn returns the name: at the top of some files, or "".
+func nameIn(files []project.SourceFile) (string, error) {
+	for _, file := range slices.Backward(files) {
 		var top struct{ Name string }
 		if err := yaml.Unmarshal([]byte(file.Text), &top); err != nil {
 			return "", fmt.Errorf("%s: %w", file.Name, err)
 		}
-		name = top.Name
+		if top.Name != "" {
+			return top.Name, nil
+		}
+	}
+	return "", nil
+}
+
+func (f typedFile) stackName() (name string, err error) {
+	name = f.Stack
+	if name == "" {
+		name, err = nameIn(f.Files)
+	}
+	if err != nil {
+		return "", err
 	}
 
 	if name == "" {
@@ -58,6 +67,20 @@ func (f typedFile) stackName() (string, error) {
 		return "", fmt.Errorf("invalid stack name %.100q: type one of letters, digits, - and _", name)
 	}
 	return name, nil
+}
+
+// noteOnName tells whoever has changed the name: of a deployed stack that this renames nothing. It is "" for all others.
+func (f typedFile) noteOnName(record *project.Record) string {
+	if f.Stack == "" || record == nil || record.Source == nil {
+		return ""
+	}
+
+	edited, _ := nameIn(f.Files) // The loader has accepted both.
+	deployed, _ := nameIn(record.Source.Files)
+	if edited == "" || edited == deployed || edited == f.Stack {
+		return ""
+	}
+	return fmt.Sprintf(`the new name %.100q renames nothing: this deploys the stack %s. For a second app, choose "Deploy a file" under Apps`, edited, f.Stack)
 }
 
 // text is what the loader reads.
@@ -130,10 +153,17 @@ func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
 		return c, err
 	}
 
-	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, text, s.deployOptions(ctx, c.Stack))
+	options := s.deployOptions(ctx, c.Stack)
+	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, text, options)
 	if err != nil {
 		return c, err
 	}
+
+	record, _ := options.Record() // PrepareText has got it.
+	if note := f.noteOnName(record); note != "" {
+		fmt.Fprintln(&notes, note)
+	}
+
 	c.Project, err = d.Project(ctx)
 	c.Query = d.Review(ctx, c.Project, nil).Query()
 	for _, notice := range d.Notices() {

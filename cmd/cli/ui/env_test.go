@@ -26,7 +26,8 @@ func TestEnvIsReadAsByImport(t *testing.T) {
 		{name: "a reference to the server's variable", text: "A=$OF_SERVER", message: "not defined"},
 		{name: "the name of the server's variable", text: "OF_SERVER", message: "has no value"},
 		{name: "a setting of Compose", text: "A=\nCOMPOSE_FILE=x", want: map[string]string{"A": ""}, message: "COMPOSE_FILE is left out"},
-		{name: "only comments", text: "# nothing", message: "has no variables"},
+		{name: "only comments", text: "# nothing", message: "want lines of NAME=VALUE"},
+		{name: "only a setting of Compose", text: "COMPOSE_X=1", message: "nothing to store: COMPOSE_X is left out"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			body, _ := json.Marshal(typedFile{Env: test.text}) // plain data
@@ -57,6 +58,32 @@ func TestStackOfTypedFile(t *testing.T) {
 			got, err := f.stackName()
 			if got != test.want || (err == nil) != (test.want != "") {
 				t.Errorf("got %q, %v; want %q", got, err, test.want)
+			}
+		})
+	}
+}
+
+func TestAChangedNameIsPointedOut(t *testing.T) {
+	for _, test := range []struct {
+		name, deployed, edited string
+		isNoted                bool
+	}{
+		{name: "another name", deployed: "name: shop", edited: "name: blog", isNoted: true},
+		{name: "a first name", deployed: "services: {}", edited: "name: blog", isNoted: true},
+		{name: "the stack was deployed under another name", deployed: "name: blog", edited: "name: blog"},
+		{name: "the name of the stack", deployed: "name: blog", edited: "name: shop"},
+		{name: "the name is removed", deployed: "name: blog", edited: "services: {}"},
+		{name: "a new stack with a typed name", edited: "name: blog"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			record := &project.Record{}
+			if test.deployed != "" {
+				record.Source = &project.Source{Files: []project.SourceFile{{Text: test.deployed}}}
+			}
+
+			note := typedFile{Stack: "shop", Files: []project.SourceFile{{Text: test.edited}}}.noteOnName(record)
+			if (note != "") != test.isNoted {
+				t.Errorf("got the note %q", note)
 			}
 		})
 	}
