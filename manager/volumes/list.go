@@ -39,7 +39,8 @@ func (c *Catalog) List() []volume.Volume {
 		v := of(w.Volume)
 		v.Waiting, v.Waiters = cmp.Or(v.Waiting, w.String()), append(v.Waiters, w.Service.Name)
 	}
-	for _, v := range list {
+	for i, v := range list {
+		list[i].OutOfReach = !slices.ContainsFunc(c.Copies(v.Name), func(cp *Copy) bool { return c.Holder(cp) != nil })
 		slices.SortFunc(v.Copies, func(a, b volume.Copy) int {
 			return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.NodeID, b.NodeID))
 		})

@@ -1,16 +1,22 @@
 package account
 
+import "skein/manager/api/project"
+
 // Caller is the user who asks.
 type Caller struct {
 	User
 	// Rights is set if the query has `rights=1`, unless the user is an admin, who may do everything.
 	Rights *Rights `json:",omitempty"`
+	// RefusedActions are those that the state of the query's stack rules out now, whatever the rights. They bind an admin too.
+	RefusedActions []project.Action `json:",omitempty"`
 }
 
 // Rights is what the access rules allow a user, for a client that offers nothing else.
 type Rights struct {
 	// Deploy: the user may deploy at least one stack.
 	Deploy bool `json:",omitempty"`
+	// Confined: the user reads only stacks, and so gets no figures of nodes or of the whole cluster.
+	Confined bool `json:",omitempty"`
 	// Stack is about the stack that the query names.
 	Stack *StackRights `json:",omitempty"`
 }

@@ -49,6 +49,9 @@ type Status struct {
 	Shrinks []Shrink `json:",omitempty"`
 	// Proof is what the backup has passed at the time Verified. "opened" means that it was only read. Older managers do not say.
 	Proof volume.Proof `json:",omitempty"`
+	// CannotRun says that a backup which is started now would save nothing: the data is out of reach, the target is on hold, or a dump
+	// has no task because its stack is stopped.
+	CannotRun bool `json:",omitempty"`
 	// Unprotected is set for data that has no backups, and so no target. It is listed only on request.
 	Unprotected Gap `json:",omitempty"`
 	// MayBeFolder is set for a path that counts as outside its project, if no deploy of its stack has recorded which paths are inside.

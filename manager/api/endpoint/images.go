@@ -10,6 +10,9 @@ type ClusterImage struct {
 	ByManager    bool   // else a registry's word comes first
 	At           time.Time
 	Nodes        []string // hostnames of those that have the image
+	// NeededBy says in words what the image is kept for, such as the rollback of a removed stack. Only an image that the answering
+	// manager has itself has it.
+	NeededBy string `json:",omitempty"`
 }
 
 // ClusterRegistry is a registry that the cluster has a credential for. The secret is in no answer.

@@ -113,6 +113,8 @@ type Stack struct {
 	Stack   string
 	Latest  string `json:",omitempty"` // id of the newest deploy
 	Lock    *Lock  `json:",omitempty"`
+	// RefusedActions are those that anybody would be refused now, because the stack is stopped or locked.
+	RefusedActions []Action `json:",omitempty"`
 	// Commit is the one that is live. After a deploy that was rolled back, it is that of an earlier one.
 	Commit Commit `json:",omitzero"`
 	// RemovalNotices say what the stack's removal would mean for services outside it, if the query has `removing`.

@@ -70,6 +70,8 @@ type Volume struct {
 	Folder bool `json:",omitempty"`
 	// Split: replicas or services that write to it have different copies.
 	Split bool `json:",omitempty"`
+	// OutOfReach: no node that is up has a copy, so nothing can be read from it now.
+	OutOfReach bool `json:",omitempty"`
 	// Waiting says why a task cannot start on it, and names the ways out.
 	Waiting string   `json:",omitempty"`
 	Waiters []string `json:",omitempty"` // services
@@ -113,7 +115,7 @@ type Request struct {
 	From string `json:",omitempty"`
 	// Near is the node to prefer if Node is empty.
 	Near string `json:",omitempty"`
-	// Force lets place and adopt replace a copy that is usable, and remove forget one that cannot be reached or that a service waits for.
+	// Force lets place and adopt replace a copy that is usable, and remove give up one that cannot be reached or that a service uses.
 	Force bool `json:",omitempty"`
 	// Spare has adopt switch in the volume of this name. Node may then be left out.
 	Spare string `json:",omitempty"`

@@ -120,6 +120,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		}
 		st := ledger.Stacks.Get(tx, r.Ref).Value
 		out.Stopped = stopstate.OfStack(tx, r.Ref)
+		out.RefusedActions = refusedActions(tx, r.Ref)
 		out.Commit = ledger.LiveCommit(tx, r.Ref)
 		if out.Lock = st.Lock; st.Latest() != 0 {
 			out.Latest = project.ID(r.Ref, st.Latest())

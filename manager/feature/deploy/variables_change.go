@@ -200,7 +200,7 @@ func nextRevision(tx store.ReadTx, stack string) uint64 {
 func (c *variableChange) checkUnset(tx store.ReadTx, set appvars.Set) error {
 	known := ledger.SortedKeys(set.Variables)
 	if !c.Previews {
-		for _, v := range folderVariables(appvars.SourceAt(tx, c.stack, appvars.AfterAllRevisions), ledger.Capture(tx, c.stack), appvars.InForce(tx, c.stack)) {
+		for _, v := range folderVariables(appvars.SourceAt(tx, c.stack, appvars.AfterAllRevisions), holdersOfValues(tx, c.stack), appvars.InForce(tx, c.stack)) {
 			known = append(known, v.Name)
 		}
 	}
@@ -228,7 +228,7 @@ func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*plan.Reques
 	}
 	if len(current.Services) == 0 {
 		if len(own.Values()) > 0 {
-			c.warn("stack %s is not deployed: it gets its variables with its first deploy", c.stack)
+			c.warn("stack %s is not deployed: it gets its variables with its next deploy", c.stack)
 		}
 		return nil, admit(tx, c.stack, false)
 	}

@@ -44,12 +44,9 @@ func deployedCredentials(tx store.ReadTx, stack string, source project.Source) m
 		names[name] = variables.IsCredential(name, value) && memory.Protects(variables.OfVariable(name), value)
 	}
 
-	deployed := ledger.Capture(tx, stack)
+	deployed := holdersOfValues(tx, stack)
 	if len(deployed.Services) == 0 {
-		if st := ledger.Stacks.Get(tx, stack).Value; st.PurgedAt == st.Latest() {
-			return names
-		}
-		deployed = ledger.LastDeployed(tx, stack)
+		return names
 	}
 
 	source = appvars.WithChanges(source, appvars.Set{})

@@ -28,7 +28,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		out.AskedEnv = askedEnv(tx, r.Ref)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
-		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, ledger.Capture(tx, r.Ref), set))
+		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, holdersOfValues(tx, r.Ref), set))
 		describeLoss(tx, r.Ref, source, out.Variables)
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.OthersImages = othersImages(tx, r.Ref, source, review.UserOf(tx, r.Author))
@@ -67,6 +67,17 @@ func askedEnv(tx store.ReadTx, stack string) map[string][]string {
 	return asked
 }
 
+// holdersOfValues returns the services whose values the next deploy of a stack keeps: those that run, or else those that it had when it
+// was removed, since their volumes still need the passwords. After a removal with its volumes there are none.
+func holdersOfValues(tx store.ReadTx, stack string) ledger.Revision {
+	current := ledger.Capture(tx, stack)
+	st := ledger.Stacks.Get(tx, stack).Value
+	if len(current.Services) > 0 || st.PurgedAt == st.Latest() {
+		return current
+	}
+	return ledger.LastDeployed(tx, stack)
+}
+
 // describeRemoval completes the record of a stack without services. Only its last revision has the values that env_file gave them.
 func describeRemoval(tx store.ReadTx, record *project.Record) {
 	st := ledger.Stacks.Get(tx, record.Stack).Value
@@ -79,7 +90,7 @@ func describeRemoval(tx store.ReadTx, record *project.Record) {
 	}
 
 	record.RemovedEnv = map[string][]string{}
-	for name, svc := range ledger.LastDeployed(tx, record.Stack).Services {
+	for name, svc := range holdersOfValues(tx, record.Stack).Services {
 		if container := svc.Spec.TaskTemplate.ContainerSpec; container != nil {
 			record.RemovedEnv[name] = container.Env
 		}
@@ -158,13 +169,16 @@ func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source)
 }
 
 // folderVariables lists what the last deploy took from its shell and its env files, unless it was set since.
-func folderVariables(source project.Source, current ledger.Revision, set appvars.Set) (list []project.Variable) {
+func folderVariables(source project.Source, holders ledger.Revision, set appvars.Set) (list []project.Variable) {
+	if len(holders.Services) == 0 {
+		return nil
+	}
 	users := map[[2]string][]string{} // by name and value, since two env files may disagree
 
 	envFileKeys := variables.EnvFileKeys{}
 	envFileKeys.Add(source.Uses)
 	ofEnvFiles := map[string]map[string]string{} // by service
-	for name, svc := range current.Services {
+	for name, svc := range holders.Services {
 		ofEnvFiles[name] = envFileKeys.ValuesIn(svc.Spec)
 	}
 
@@ -183,7 +197,7 @@ func folderVariables(source project.Source, current ledger.Revision, set appvars
 		}
 	}
 	for pair, usedBy := range users {
-		if set.Variables[pair[0]].Value == nil && len(current.Services) > 0 {
+		if set.Variables[pair[0]].Value == nil {
 			list = append(list, project.Variable{Name: pair[0], Value: pair[1], Origin: project.OriginFolder, Author: source.Author, Changed: source.Time, UsedBy: usedBy})
 		}
 	}

@@ -330,6 +330,46 @@ func TestTheRecordOfARemovedStack(t *testing.T) {
 	})
 }
 
+func TestARemovedStackListsTheVariablesOfItsNextDeploy(t *testing.T) {
+	for _, test := range []struct {
+		name, removal string
+		unset         []string
+		want          []string
+	}{
+		{name: "removed", removal: "shop", want: []string{"PASS=old"}},
+		{name: "unset afterwards", removal: "shop", unset: []string{"PASS"}},
+		{name: "removed with its volumes", removal: "shop?purge=1"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(c.fromFiles("a", "old"), project.Succeeded)
+				c.must(c.call(removeRoute, test.removal, nil))
+				if test.unset != nil {
+					ask[project.VariableOutcome](c, post+"variables", "shop", project.VariableChange{Unset: test.unset})
+				}
+
+				var got []string
+				record := c.appRecord()
+				for _, v := range record.Variables {
+					got = append(got, v.Name+"="+v.Value)
+					if given := record.Source.Values[v.Name]; given != v.Value {
+						c.Errorf("the next deploy would get %q for %s", given, v.Name)
+					}
+				}
+				if !slices.Equal(got, test.want) {
+					c.Errorf("got %q, want %q", got, test.want)
+				}
+
+				for _, v := range ask[project.Record](c, "GET /skein/stacks/{id}/record", "shop", nil).Variables {
+					if v.Value != "" {
+						c.Errorf("without asking for credentials, the record has the value of %s", v.Name)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestConsentAfterRemoval(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		file := func(content string) project.Project { return withSecret(shop(app("web", "a", usesKey)), content) }

@@ -64,6 +64,32 @@ type saver struct {
 	cluster string
 }
 
+// admit returns the target of a job, or why no run of it can begin.
+func (j *job) admit(tx store.ReadTx) (*target, error) {
+	if j.Dump != nil && j.isStopped(tx) {
+		return nil, fmt.Errorf("a dump needs a running task: %w", stopstate.Refuse(tx, j.stack()))
+	}
+
+	t, err := findTarget(tx, j.To)
+	if err == nil && t.held(tx) {
+		return nil, errkind.Conflict("backups to %s are on hold: %s", j.To, feature.HeldAdvice)
+	}
+	return t, err
+}
+
+// cannotRun reports whether a run that began now would save nothing.
+func (j *job) cannotRun(tx store.ReadTx) bool {
+	if _, err := j.admit(tx); err != nil {
+		return true
+	}
+	if j.service == nil {
+		return false
+	}
+
+	byNode, _ := j.reachableData(volumes.Open(tx, nil)) // A run saves what it can reach.
+	return len(byNode) == 0
+}
+
 // save makes a job's backups, and removes those that are too old. The caller has the target's turn.
 func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run, error) {
 	s := &saver{Backups: b, job: j}
@@ -72,19 +98,12 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 	var isStopped bool
 	err := b.Store.View(func(tx store.ReadTx) {
 		var t *target
-		t, refused = findTarget(tx, j.To)
-		if refused == nil && t.held(tx) {
-			refused = errkind.Conflict("backups to %s are on hold: %s", j.To, feature.HeldAdvice)
-		} else if refused == nil {
+		if t, refused = j.admit(tx); refused == nil {
 			s.openTarget = b.open(t)
 		}
 		s.cluster = tx.Cluster().GetId()
 		before = states.Get(tx, j.keys()[0]).Value
-
 		isStopped = j.isStopped(tx)
-		if isStopped && j.Dump != nil {
-			refused = fmt.Errorf("a dump needs a running task: %w", stopstate.Refuse(tx, j.stack()))
-		}
 	})
 	if err := cmp.Or(err, refused); err != nil {
 		return backup.Run{}, err
@@ -167,25 +186,31 @@ func (p *place) add(cp *volumes.Copy) {
 	p.identities = append(p.identities, cp.Identity())
 }
 
-// places returns where the job's data is, by node. The error names the data that cannot be reached.
-func (s *saver) places() (byNode map[string]*place, err error) {
+// reachableData returns the copies of the job's volumes, by node. The error names the data that cannot be reached.
+func (j *job) reachableData(c *volumes.Catalog) (byNode map[string]*place, err error) {
 	byNode = map[string]*place{}
+	for _, name := range j.volumes() {
+		used := copies(c, name)
+		if len(used) == 0 {
+			err = errors.Join(err, errkind.Conflict("volume %s has no data: no task has started with it", name))
+		}
+		for _, cp := range used {
+			if state := c.State(cp); state != volume.Ready {
+				err = errors.Join(err, errkind.Unavailable(`volume %s on node %s is %s: see "skein volume ls --cluster"`, name, cp.Hostname, state))
+				continue
+			}
+			byNode[cp.Node] = cmp.Or(byNode[cp.Node], &place{host: cp.Hostname})
+			byNode[cp.Node].add(cp)
+		}
+	}
+	return byNode, err
+}
+
+// places adds the job's anonymous volumes and its tasks to its reachable data.
+func (s *saver) places() (byNode map[string]*place, err error) {
 	undecodable := s.Store.View(func(tx store.ReadTx) {
 		c := volumes.Open(tx, nil)
-		for _, name := range s.job.volumes() {
-			used := copies(c, name)
-			if len(used) == 0 {
-				err = errors.Join(err, errkind.Conflict("volume %s has no data: no task has started with it", name))
-			}
-			for _, cp := range used {
-				if state := c.State(cp); state != volume.Ready {
-					err = errors.Join(err, errkind.Unavailable(`volume %s on node %s is %s: see "skein volume ls --cluster"`, name, cp.Hostname, state))
-					continue
-				}
-				byNode[cp.Node] = cmp.Or(byNode[cp.Node], &place{host: cp.Hostname})
-				byNode[cp.Node].add(cp)
-			}
-		}
+		byNode, err = s.job.reachableData(c)
 		for _, cp := range s.anonymousVolumes(c) {
 			if p := byNode[cp.Node]; p != nil {
 				p.add(cp)

@@ -36,6 +36,7 @@ func Statuses(tx store.ReadTx, now time.Time) []backup.Status {
 func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Time) {
 	s.Last, s.Verified, s.Runs = st.lastBackup(), st.Verify.Good, st.Runs
 	s.Proof = st.Proof
+	s.CannotRun = j.cannotRun(tx)
 	if s.Name == j.Volume { // The sum is that of all volumes of the job.
 		s.Spared = st.Spared
 		s.Shrinks = st.Shrinks
