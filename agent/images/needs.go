@@ -103,6 +103,24 @@ func needOf(reply *api.SyncImagesReply, img store.Image) *api.NeededImage {
 	return nil
 }
 
+// Needs says, by digest, what the cluster keeps images of this node for. It is empty if the leader does not say.
+func (b *Backend) Needs(ctx context.Context) map[string]string {
+	list, err := b.Store.List(ctx)
+	if err != nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
+	defer cancel()
+	reply, _ := b.ask(ctx, list, nil)
+
+	needs := map[string]string{}
+	for _, n := range reply.GetNeeded() {
+		needs[n.Digest] = n.By
+	}
+	return needs
+}
+
 // MayBeNeeded reports whether the cluster needs an image of this node, or cannot say.
 func (b *Backend) MayBeNeeded(ctx context.Context, img store.Image) bool {
 	list, err := b.Store.List(ctx)

@@ -52,6 +52,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Volumes:    d.engine.Volumes,
 		OpenVolume: d.engine.Volumes.OpenVolume,
 		Images:     d.share.Fleet(named, d.member, d.cluster.RegistryAuth),
+		ImageNeeds: d.images.Needs,
 		Registries: d.images,
 		Registry:   d.registry,
 		Version:    d.version,

@@ -3,6 +3,8 @@
 package access
 
 import (
+	"context"
+	"encoding/json"
 	"maps"
 	"net/http"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"skein/manager/api/account"
 	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/project"
 )
 
 // RightsOf returns what a user who is no admin may do. stack may be empty.
@@ -22,13 +25,25 @@ func RightsOf(r *http.Request, user *api.User, cluster Cluster, stack string) (*
 
 	// The services of a stack share most of their networks and secrets, so each is looked up once.
 	q := &request{Cluster: cluster, ctx: r.Context(), http: r, route: &Route{Ref: stack}, user: withRoles, projectObjects: map[objectRef]owned{}}
-	rights := &account.Rights{Deploy: q.needDeployer("deploy") == nil}
+	rights := &account.Rights{Deploy: q.needDeployer("deploy") == nil, Confined: !showByStack(q, Object{})}
 	if stack == "" {
 		return rights, nil
 	}
 
 	rights.Stack, err = q.stackRights(stack)
 	return rights, err
+}
+
+// RefusedActions returns what the leader would refuse anybody with a stack as it is now. A leader of 0.16.0 names nothing.
+func RefusedActions(ctx context.Context, cluster Cluster, stack string) ([]project.Action, error) {
+	reply, err := cluster.Features.Read(ctx, &api.FeatureRequest{Route: (*endpoint.Row)(endpoint.GetStack).Pattern(), Ref: stack})
+	if err != nil {
+		return nil, err
+	}
+
+	var state project.Stack
+	err = json.Unmarshal(reply.Json, &state)
+	return state.RefusedActions, err
 }
 
 func (q *request) stackRights(stack string) (*account.StackRights, error) {

@@ -37,6 +37,10 @@ func TestRightsAgreeWithTheChecks(t *testing.T) {
 				t.Fatal(err)
 			}
 
+			if want := test.role != "read"; all.Confined != want {
+				t.Errorf("confined is %v, want %v", all.Confined, want)
+			}
+
 			rights := all.Stack
 			if !slices.Equal(rights.Services, test.wantServices) {
 				t.Errorf("services %v, want %v", rights.Services, test.wantServices)

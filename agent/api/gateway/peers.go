@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/account"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 	"skein/runtime/shellquote"
 )
 
@@ -95,8 +96,9 @@ func (c *call) fromWorker(node string) error {
 	case !errdefs.IsUnauthorized(err):
 		return err
 	case c.route.OnContainer() || c.route.Row != nil && c.route.Kind != "skein/services": // those answer as Docker's routes of services do
-		return errkind.Denied("a worker reaches other nodes only with a user's token: set SKEIN_TOKEN (for docker: DOCKER_CUSTOM_HEADERS=%s=TOKEN), "+
-			"or have an admin run: skein token create USER --node %s", account.TokenHeader, shellquote.Word(node))
+		// The code tells this from a wrong token, so that the web UI shows the worker's own machine.
+		return reason.NotManager.Mark(errkind.Denied("a worker reaches other nodes only with a user's token: set SKEIN_TOKEN (for docker: DOCKER_CUSTOM_HEADERS=%s=TOKEN), "+
+			"or have an admin run: skein token create USER --node %s", account.TokenHeader, shellquote.Word(node)))
 	}
 	return dockerapi.ErrNotManager
 }

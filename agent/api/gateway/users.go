@@ -21,15 +21,27 @@ const (
 )
 
 func whoAmI(ctx context.Context, c *call) (caller account.Caller, err error) {
-	if c.user == nil {
-		caller.User = account.User{Name: api.AuthorFrom(ctx).String(), Roles: []string{api.UserAdmin}}
+	caller.User = account.User{Name: api.AuthorFrom(ctx).String(), Roles: []string{api.UserAdmin}}
+	if c.user != nil {
+		caller.User = account.User{Name: c.user.Name, Roles: c.user.Roles, Grants: c.user.Grants}
+	}
+
+	query := c.r.URL.Query()
+	if query.Get("rights") != "1" {
 		return caller, nil
 	}
 
-	caller.User = account.User{Name: c.user.Name, Roles: c.user.Roles, Grants: c.user.Grants}
-	query := c.r.URL.Query()
-	if query.Get("rights") == "1" && !c.user.IsAdmin() {
-		caller.Rights, err = access.RightsOf(c.r, c.user, c.accessCluster(), query.Get("stack"))
+	stack := query.Get("stack")
+	if c.user != nil && !c.user.IsAdmin() {
+		caller.Rights, err = access.RightsOf(c.r, c.user, c.accessCluster(), stack)
+	}
+	if err != nil || stack == "" {
+		return caller, err
+	}
+
+	// A user who may not deploy the stack has nothing to rule out, and may not be allowed to know its state.
+	if caller.Rights == nil || caller.Rights.Stack.Deploy {
+		caller.RefusedActions, err = access.RefusedActions(ctx, c.accessCluster(), stack)
 	}
 	return caller, err
 }

@@ -60,7 +60,16 @@ func (s *server) imageRoutes() []Route {
 }
 
 func (s *server) listImages(ctx context.Context, _ Request) ([]endpoint.ClusterImage, error) {
-	return s.Images.ClusterImageList(ctx)
+	list, err := s.Images.ClusterImageList(ctx)
+	if len(list) == 0 {
+		return list, err
+	}
+
+	needs := s.ImageNeeds(ctx)
+	for i := range list {
+		list[i].NeededBy = needs[list[i].Digest]
+	}
+	return list, err
 }
 
 func (s *server) forgetImage(ctx context.Context, r Request) (endpoint.None, error) {

@@ -3,6 +3,7 @@
 package skeinapi
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -25,6 +26,7 @@ type Config struct {
 	OpenVolume func(name string) (*os.Root, error)
 	Mover      VolumeMover
 	Images     ClusterImages
+	ImageNeeds func(context.Context) map[string]string // by digest: what the cluster keeps an image of this node for
 	Registries dockerapi.Registries
 	Registry   NodeRegistry
 	Logger     *slog.Logger
