@@ -30,7 +30,7 @@ var (
 		"/skein/secrets/{id}/versions", "/skein/series", "/skein/services/{id}/revisions", "/skein/stacks/{id}/diff", "/skein/updates/{id}",
 		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs", "/skein/why", "/skein/doctor", "/skein/clustervolumes",
 		"/skein/stacks/{id}", "/skein/stacks/{id}/file", "/skein/tokens", "/skein/volumes/{id}/backup", "/skein/backups", "/skein/backups/status",
-		"/skein/stacks/{id}/record", "/skein/previews", "/skein/silences", "/skein/conditions", "/skein/requests",
+		"/skein/stacks/{id}/record", "/skein/previews", "/skein/silences", "/skein/conditions", "/skein/requests", "/skein/clustervolumes/history",
 	}
 	writes = []string{
 		"/services/{id}/update", "/nodes/{id}/update", "/containers/{id}/start", "/containers/{id}/stop", "/containers/{id}/restart", "/containers/{id}/unpause",

@@ -4,7 +4,7 @@ import {readProgress} from './api.js';
 import {h, patch, remove} from './dom.js';
 import {plain, sentence} from './format.js';
 import {button, failure, note} from './parts.js';
-import {refresh} from './store.js';
+import {redraw, refreshed} from './store.js';
 
 const noticeTime = 6000;
 const maxOutput = 200_000; // characters
@@ -32,20 +32,51 @@ export function notify(text, tone = 'good') {
 }
 
 /**
- * A button for what needs no question. done is the notice of its success.
+ * The actions that have not settled, each with the address of its view. A backup can take minutes, and must not block the other views.
+ * @type {Set<{address: string}>}
+ */
+const unsettled = new Set();
+
+const isSettled = () => ![...unsettled].some(({address}) => address === location.hash);
+
+/**
+ * An action moves rows and buttons, so the second click of a double click would repeat it, or hit the Stop of the next row. No action
+ * button of the view takes a click until the work has ended, its outcome is drawn, and the time of a double click has passed since.
+ * @param {Promise<unknown>} [work] must not fail
+ */
+async function holdActions(work) {
+  const hold = {address: location.hash};
+  unsettled.add(hold);
+  redraw();
+
+  await work;
+  await refreshed();
+  setTimeout(() => {
+    unsettled.delete(hold);
+    redraw();
+  }, settleTime);
+}
+
+/**
+ * @param {string} text
+ * @param {() => void} onclick
+ * @param {string} [kind]
+ */
+function actionButton(text, onclick, kind) {
+  // The attribute follows a frame later, so the click asks by itself.
+  return h('button', {type: 'button', key: text, class: kind, 'aria-disabled': !isSettled() && 'true', onclick: () => isSettled() && onclick()}, text);
+}
+
+/**
+ * A button of a view for what needs no question. done is the notice of its success.
  * @param {string} text
  * @param {() => Promise<unknown>} work
  * @param {string} [done]
  * @param {string} [kind]
  */
 export function action(text, work, done, kind) {
-  return button(text, async ({currentTarget: pressed}) => {
-    if (pressed.ariaDisabled) return;
-    pressed.ariaDisabled = 'true';
-    await work().then(() => done && notify(done), error => notify(sentence(error.message), 'bad'));
-    pressed.ariaDisabled = null;
-    refresh({all: true});
-  }, kind);
+  const workAndReport = () => work().then(() => done && notify(done), error => notify(sentence(error.message), 'bad'));
+  return actionButton(text, () => holdActions(workAndReport()), kind);
 }
 
 /**
@@ -133,7 +164,7 @@ export function dialog(title, first) {
   }
 
   element.setAttribute('aria-labelledby', 'dialog-title');
-  element.onclose = () => (remove(element), refresh({all: true}));
+  element.onclose = () => (remove(element), holdActions());
   element.showModal();
   settle();
   advance(first);
@@ -147,7 +178,7 @@ export function dialog(title, first) {
  * @param {() => Promise<unknown>} work
  */
 export function confirmed(verb, object, consequence, work) {
-  return button(verb, () => dialog(`${verb} ${object}?`, () => ({body: h('p', consequence), verb, danger: true, submit: async () => void (await work())})));
+  return actionButton(verb, () => dialog(`${verb} ${object}?`, () => ({body: h('p', consequence), verb, danger: true, submit: async () => void (await work())})));
 }
 
 /**

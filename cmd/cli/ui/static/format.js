@@ -9,8 +9,14 @@ export const number = n => n.toLocaleString('en', {maximumFractionDigits: n < 10
  */
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
 
-/** @param {string} text */
-export const sentence = text => (/^(skein |compose\.yaml)/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1));
+/**
+ * Capitalizes the first word, unless it may be a name or a command: shop_web, n2, compose.yaml, my-app, "web: …" or "skein deploy".
+ * @param {string} text
+ */
+export function sentence(text) {
+  const beginsWithWord = /^[a-z']+([\s,]|\.?$)/.test(text) && !text.startsWith('skein ');
+  return beginsWithWord ? text.charAt(0).toUpperCase() + text.slice(1) : text;
+}
 
 /** @param {string} id */
 export const shortID = id => id.replace('sha256:', '').slice(0, 12);

@@ -10,6 +10,7 @@ import {plain} from './format.js';
  * @property {string} [Task]
  * @property {boolean} [IsNotice]
  * @property {string} Text
+ * @property {boolean} [IsCut] only the beginning of the line is kept
  * @property {string} path of its log
  * @property {number} key
  * @property {string} [clock]
@@ -17,8 +18,8 @@ import {plain} from './format.js';
 
 /** @typedef {{lines: Line[], received: number}} Kept the lines of all logs of a view */
 
-const maxKept = 50_000; // lines that a search covers
-const maxLength = 4000; // characters of a line
+export const maxLength = 4000; // characters of a line
+const maxKept = 50_000; // lines
 const overlap = 60_000; // ms that are read again, because a task's clock may be behind that of the newest line
 const decoder = new TextDecoder();
 
@@ -39,6 +40,7 @@ export async function readLog(path, kept, {tail, follow, signal, onLine}) {
     if (signal.aborted) return;
     /** @type {Line} */
     const line = {...JSON.parse(decoder.decode(bytes)), path, key: ++kept.received};
+    line.IsCut = line.Text.length > maxLength;
     line.Text = plain(line.Text.slice(0, maxLength));
 
     if (since && !line.IsNotice && !tasksSeen.has(line.Task)) {

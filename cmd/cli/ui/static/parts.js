@@ -37,7 +37,7 @@ export const note = (tone, ...content) => h('div.note', {class: tone}, content);
  * @param {Error} error
  * @param {Content} [more]
  */
-export const failure = (error, more) => h('div.note.bad', {role: 'alert'}, sentence(error.message), more);
+export const failure = (error, more) => h('div.note.bad', {role: 'alert'}, sentence(withNodeNames(error.message)), more);
 
 /** @param {Content[]} [list] */
 export const lines = list => (list ?? []).map(item => h('div', item));
@@ -131,6 +131,13 @@ export function load(paths, draw, options) {
  * @returns {AnswerTo<Path, Answer>}
  */
 export const optional = (path, options) => /** @type {AnswerTo<Path, Answer>} */ (read(path, options).data ?? []);
+
+/**
+ * The managers' texts name a node by its id, where a person wants its host name.
+ * @param {string} text
+ */
+export const withNodeNames = text =>
+  text.replace(/(?<=[Nn]ode )\w{25}\b/g, id => optional('/api/nodes').find(n => n.ID === id)?.Description?.Hostname ?? id);
 
 /**
  * @param {string} title

@@ -11,6 +11,7 @@ import {byLine, connect, get, session, url} from './api.js';
  * @property {boolean} [used] a view has read it since the last dropUnused
  * @property {boolean} [stale] it must be asked for again
  * @property {boolean} [busy] a request for it, or the pause after one, is under way
+ * @property {(() => void)[]} waiters are called when the next request that begins has ended
  */
 
 const minPause = 250; // ms between two requests for one path
@@ -40,7 +41,7 @@ const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
  */
 export function read(path, {slow = false} = {}) {
   if (!entries.has(path)) {
-    entries.set(path, {path, slow});
+    entries.set(path, {path, slow, waiters: []});
     load(entries.get(path));
   }
   const entry = entries.get(path);
@@ -77,6 +78,7 @@ async function load(entry) {
   while (entry.stale && entries.get(entry.path) === entry) {
     entry.stale = false;
     const begun = performance.now();
+    const waiters = entry.waiters.splice(0);
     try {
       entry.data = (await get(entry.path, AbortSignal.timeout(timeout))) ?? [];
       entry.error = null;
@@ -86,17 +88,29 @@ async function load(entry) {
       else if (entry.path !== '/standing' && entries.has('/standing')) load(entries.get('/standing')); // it may know why
     }
     redraw();
+    for (const wake of waiters) wake();
     // A large answer is asked for less often: the page must not slow down the update that it shows.
     await sleep(Math.min(maxAge, Math.max(minPause, entry.error ? 0 : 2 * (performance.now() - begun))));
   }
   entry.busy = false;
+  for (const wake of entry.waiters.splice(0)) wake(); // no view reads it any more
 }
 
 export function refresh({all = false} = {}) {
   for (const entry of entries.values()) if (all || !(entry.slow || entry.error?.status === 403)) load(entry);
 }
 
-// What the daemon is, who asks, and what the daemon's access rules let that user do. Without their answer, nothing is allowed.
+// Asks for everything again, and returns when the view shows the new answers. It waits for no measurement, and not for ever in an outage.
+export async function refreshed() {
+  const lists = [...entries.values()].filter(entry => !entry.slow);
+  const answers = lists.map(entry => new Promise(resolve => entry.waiters.push(() => resolve(undefined))));
+  refresh({all: true});
+
+  await Promise.race([Promise.all(answers), sleep(maxAge)]);
+  await new Promise(requestAnimationFrame);
+}
+
+// What the daemon is, who asks, and what the managers let that user do now. Without their answer, nothing is allowed.
 export function me() {
   const {data: info, error} = read('/api/info');
   const member = Boolean(info?.Swarm?.NodeID);
@@ -107,28 +121,48 @@ export function me() {
   const hasNoUsers = Boolean(info) && !session.Team && (!member || who.error?.code === 'not-manager');
   const admin = hasNoUsers || Boolean(who.data?.Roles?.includes('admin'));
 
+  /** @param {string} stack */
+  const answerOn = stack => /** @type {account.Caller | undefined} */ (read(rightsPath + url`&stack=${stack}`).data);
+
   /**
    * @param {string | undefined} stack
    * @param {(rights: account.StackRights) => boolean | undefined} allows
    */
   function may(stack, allows) {
     if (admin) return true;
-    const rights = stack && /** @type {account.Caller} */ (read(rightsPath + url`&stack=${stack}`).data)?.Rights?.Stack;
+    const rights = stack && answerOn(stack)?.Rights?.Stack;
     return Boolean(rights && allows(rights));
   }
 
+  /**
+   * A stop or a lock rules actions out for everybody, also for an admin.
+   * @param {string | undefined} stack
+   * @param {'deploy' | 'change-service' | 'remove'} action one of the Go type project.Action
+   */
+  function isPossible(stack, action) {
+    if (!stack || hasNoUsers) return true;
+    const answer = answerOn(stack);
+    return Boolean(answer) && !answer.RefusedActions?.includes(action);
+  }
+
+  /** @param {string} stack */
+  const hasAllGrants = stack => may(stack, rights => rights.Change);
+
   return {
-    info, admin,
+    info, admin, hasAllGrants, isPossible,
     error: error ?? who.error,
     known: hasNoUsers || Boolean(who.data),
     name: who.data?.Name,
     cluster: Boolean(info?.Swarm?.ControlAvailable || who.data),
     deploysAny: admin || Boolean(who.data?.Rights?.Deploy),
+    seesNodeFigures: !who.data?.Rights?.Confined,
     mayPreview: (/** @type {string} */ stack) => may(stack, rights => rights.Preview),
     mayDeploy: (/** @type {string} */ stack) => may(stack, rights => rights.Deploy),
-    mayChangeStack: (/** @type {string} */ stack) => may(stack, rights => rights.Change),
+    mayChangeStack: (/** @type {string} */ stack) => hasAllGrants(stack) && isPossible(stack, 'deploy'),
+    mayRemove: (/** @type {string} */ stack) => may(stack, rights => rights.Deploy) && isPossible(stack, 'remove'),
     mayBackUpStack: (/** @type {string} */ stack) => may(stack, rights => rights.BackUp),
-    mayChangeService: (/** @type {string} */ stack, /** @type {string} */ name) => may(stack, rights => rights.Services?.includes(name)),
+    mayChangeService: (/** @type {string} */ stack, /** @type {string} */ name) =>
+      may(stack, rights => rights.Services?.includes(name)) && isPossible(stack, 'change-service'),
     mayBackUp: (/** @type {string} */ stack, /** @type {string} */ volume) => may(stack, rights => rights.Volumes?.includes(volume)),
     mayRotate: (/** @type {string} */ stack, /** @type {string} */ id) => may(stack, rights => rights.Deploy && !rights.Protected?.includes(id)),
   };

@@ -2,7 +2,7 @@
 
 import {h} from './dom.js';
 import {bytes, compare, number} from './format.js';
-import {empty, search} from './parts.js';
+import {empty, search, select} from './parts.js';
 import {choices} from './route.js';
 import {redraw} from './store.js';
 
@@ -76,6 +76,10 @@ export function table(name, all, columns, {none = `No ${name}.`, noMatch = 'Noth
   const filters = all.length >= filterFrom || view.filter;
   /** @param {string} title */
   const sortBy = title => change({sort: title, down: view.sort === title ? !view.down : largestFirst.includes(title)});
+  // A phone shows no headers. A short list without figures is not worth the room of a control.
+  const isWorthSorting = rows.length > 1 && (filters || largestFirst.length > 0);
+  const orders = titles.filter(title => title !== 'Actions').map(title => [title, `Sorted by ${title}`]);
+  const sorter = () => select('Order', sort ? orders : [['', 'Usual order'], ...orders], view.sort ?? '', sortBy);
   /** @param {string} title */
   const header = title => h('th', {scope: 'col', 'aria-sort': view.sort === title && (view.down ? 'descending' : 'ascending')},
     title === 'Actions' ? h('span.unseen', title) : h('button', {type: 'button', onclick: () => sortBy(title)}, title));
@@ -88,6 +92,7 @@ export function table(name, all, columns, {none = `No ${name}.`, noMatch = 'Noth
   const withRemark = row => (remark?.(row) ? [line(row), h('tr.remark', h('td', {colspan: titles.length}, remark(row)))] : line(row));
   return h('div.table', {key: name},
     (filters || tools) && h('div.tools', filters && search(`Filter ${name}`, view.filter, filter => change({filter})), tools),
+    isWorthSorting && h('div.tools.sorter', sorter()),
     rows.length
       ? h('table', {'aria-label': name}, h('thead', h('tr', titles.map(header))), h('tbody', rows.slice(page * pageSize, (page + 1) * pageSize).map(withRemark)))
       : empty(all.length ? noMatch : none),

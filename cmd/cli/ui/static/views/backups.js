@@ -3,12 +3,14 @@
 import {get, post, url, withKey} from '../api.js';
 import {action, dialog, field, notify} from '../dialog.js';
 import {h} from '../dom.js';
-import {plain, sentence} from '../format.js';
-import {badge, button, muted, note} from '../parts.js';
-import {me} from '../store.js';
+import {count, plain, sentence} from '../format.js';
+import {badge, button, lines, muted, note} from '../parts.js';
+import {me, read} from '../store.js';
 
 /** Lists the data without backups too. Its entries have no target. */
 export const statusPath = '/api/skein/backups/status?unprotected=true';
+
+const maxListed = 5; // backups of a volume
 
 /**
  * Skein copies named volumes, anonymous volumes and project folders, but no single file, other path or cluster volume.
@@ -29,11 +31,11 @@ function canBackUp(v, statuses) {
 export function backUpButtons(v, statuses, {atOnce = false} = {}) {
   const status = statuses.find(s => s.Service && s.Name === v.Name && s.Target);
   const mayCopy = me().admin && canBackUp(v, statuses);
-  const startsAtOnce = status && (atOnce || !mayCopy) && me().mayBackUp(status.Stack, v.Name);
+  const startsAtOnce = status && !status.CannotRun && (atOnce || !mayCopy) && me().mayBackUp(status.Stack, v.Name);
 
   return [
     startsAtOnce && action('Back up', () => backUpNow(v.Name, {Volumes: [v.Name]})),
-    !startsAtOnce && mayCopy && button('Back up', () => backUp(v)),
+    !startsAtOnce && mayCopy && !v.OutOfReach && button('Back up', () => backUp(v)),
     mayCopy && button('Restore', () => restore(v)),
   ];
 }
@@ -57,17 +59,60 @@ export async function backUpNow(name, selection) {
 const nameInPath = name => (name.startsWith('/') ? encodeURIComponent(name) : name);
 
 /**
- * A download must work even while the leader cannot name the target.
+ * The target of new backups, which only a service's settings name. A download must work even while the leader cannot tell it.
  * @param {volume.Volume} v
  * @returns {Promise<string | undefined>}
  */
 async function targetOf(v) {
   try {
     const statuses = await get('/api/skein/backups/status');
-    return statuses?.find(s => s.Service && s.Name === v.Name)?.Target;
+    return statuses?.find(s => s.Service && s.Name === v.Name && !s.CannotRun)?.Target;
   } catch {
     return undefined;
   }
+}
+
+/**
+ * The targets themselves are asked, so the backups of a removed app are found too. The status is 404 if nothing has that name.
+ * @param {string} name of a volume
+ */
+const historyPath = name => url`/api/skein/clustervolumes/history?name=${name}`;
+
+/** @param {volume.History} [history] */
+const backupsIn = history => history?.Points?.filter(point => point.Kind === 'backup' || point.Kind === 'dump') ?? [];
+
+/**
+ * @param {volume.History} [history]
+ * @param {RequestError} [error] of the request for it
+ */
+function gapsIn(history, error) {
+  const gaps = error && error.status !== 404 ? [error.message] : history?.Gaps ?? [];
+  return gaps.map(text => note('warn', sentence(plain(text))));
+}
+
+/** @param {volume.Point} point */
+function describeBackup({Time, Node, Target, Kind, Cluster}) {
+  const parts = [new Date(Time).toLocaleString(), Kind === 'dump' && 'a dump', `of ${plain(Node)}`, `in ${Target}`, Cluster && 'by another cluster'];
+  return parts.filter(Boolean).join(', ');
+}
+
+/**
+ * Lists the newest backups of a volume, for an admin.
+ * @param {string} name
+ */
+export function savedBackups(name) {
+  /** @type {{data?: volume.History, error?: RequestError}} */
+  const {data: history, error} = read(historyPath(name), {slow: true});
+  if (!history && !error) return h('span.muted.loading', 'Loading…');
+
+  const saved = backupsIn(history);
+  const gaps = gapsIn(history, error);
+  return [
+    lines(saved.slice(0, maxListed).map(describeBackup)),
+    saved.length > maxListed && muted(`"Restore" offers ${count(saved.length - maxListed, 'older one')} too.`),
+    saved.length + gaps.length === 0 && 'none',
+    gaps,
+  ];
 }
 
 /** @param {backup.Outcome[]} list */
@@ -99,27 +144,27 @@ const backUp = v => dialog(`Back up ${v.Name}`, async () => {
 
 /** @param {volume.Volume} v */
 const restore = v => dialog(`Restore ${v.Name}`, async () => {
-  /** @type {string | undefined} */
+  /** @type {volume.History | undefined} */
+  let history;
+  /** @type {RequestError | undefined} */
   let problem; // a file must work while the target does not
-  /** @type {backup.Backup[] | undefined} */
-  let listed;
   try {
-    if (await targetOf(v)) listed = await get(url`/api/skein/backups?volume=${v.Name}`);
+    history = await get(historyPath(v.Name));
   } catch (error) {
-    problem = error.message;
+    problem = error;
   }
-  const saved = listed?.filter(b => b.Kind === 'volume') ?? [];
+  const saved = backupsIn(history);
   const inUse = v.Copies.filter(c => c.State !== 'spare');
   return {
     body: [
-      problem && note('warn', sentence(problem)),
-      saved.length > 0 && field('Backup', 'backup', {options: [['', 'The file below'], ...saved.map((b, i) => [i, `${new Date(b.Time).toLocaleString()}, of ${b.Host}, in ${b.Target}`])]}),
-      saved.some(b => b.Facts?.Members > 1) && field('If the backup has other named volumes or folders', 'others', {
+      gapsIn(history, problem),
+      saved.length > 0 && field('Backup', 'backup', {options: [['', 'The file below'], ...saved.map((b, i) => [i, describeBackup(b)])]}),
+      saved.some(b => b.Members.length > 1 || b.Missing > 0) && field('If the backup has other named volumes or folders', 'others', {
         options: [['', 'Stop, and name them'], ['together', 'Restore them too (--together)'], ['only', 'Restore only this volume (--only)']],
       }),
       field('File', 'file', {type: 'file', hint: 'A tar archive, plain or in gzip or zstd.'}),
       inUse.length > 1 && field('Copy that the file replaces', 'from', {options: inUse.map(c => [c.NodeID, c.Node])}),
-      note('warn', 'The tasks of the volume start again on the restored data. Its present data is kept as a spare.'),
+      v.Copies.length > 0 && note('warn', 'The tasks of the volume start again on the restored data. Its present data is kept as a spare.'),
     ],
     verb: 'Restore',
     danger: true,
@@ -128,7 +173,8 @@ const restore = v => dialog(`Restore ${v.Name}`, async () => {
       if (!b === !file) throw new Error(saved.length ? 'choose either a backup or a file' : 'choose a file');
       if (file) return fromFile(v, file, from?.value);
       return outcomes(await post('/api/skein/backups/restore', {
-        Volumes: [v.Name], At: b.Time, Target: b.Target, From: b.Host, Cluster: b.Cluster,
+        Volumes: [v.Name], At: b.Time, Target: b.Target, From: b.Node, Cluster: b.Cluster,
+        Confirmed: b.Members.map(member => member.File), // A dump and a backup of files can have the same time.
         Together: others?.value === 'together',
         Only: others?.value === 'only',
       }));

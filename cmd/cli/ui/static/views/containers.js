@@ -79,7 +79,7 @@ function container(c, id, tab) {
     }),
     (c.State.Error || c.State.OOMKilled) && note('bad', plain(c.State.Error || 'It ran out of memory.')),
     tabs(['containers', id], tab, {
-      Logs: () => logs(logPath(c), {run: c.State.StartedAt}),
+      Logs: () => logs(logPath(c), {run: c.State.StartedAt, scope: searchScope(c.Config.Labels)}),
       Terminal: mayEnter && (() => terminal(c.State.Running && c.State.Status !== 'paused' ? [[c.Id, name]] : [])),
       Details: () => [
         card('Container', facts({
@@ -97,6 +97,15 @@ function container(c, id, tab) {
       JSON: () => json(c),
     }),
   ];
+}
+
+/**
+ * A search on the nodes needs a manager, and covers only tasks.
+ * @param {docker.Labels} [labels]
+ */
+function searchScope(labels) {
+  if (!taskOf(labels) || !me().cluster) return undefined;
+  return {stack: labels[stackLabel], service: serviceOf(labels), task: taskOf(labels)};
 }
 
 /**

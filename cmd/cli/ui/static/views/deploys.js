@@ -104,7 +104,8 @@ function deploy(d, tab) {
         link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${deployedBy(d)}`, d.Ended && ` · took ${took(d)}`,
         d.Commit && [' · ', commitLabel(d.Commit)], d.Message && ` · ${d.Message}`,
       ],
-      actions: me().mayChangeStack(d.Stack) && [
+      // A lock keeps further deploys out, and lets the running one be stopped.
+      actions: (d.State === 'running' ? me().hasAllGrants(d.Stack) : me().mayChangeStack(d.Stack)) && [
         d.State === 'running' && confirmed('Stop', `deploy ${d.ID}`, 'It is cancelled, and ends as a failed deploy does.', () => post(url`/api/skein/deploys/${d.ID}/cancel`)),
         d.State === 'succeeded' && canRollBack(d.Stack, d.Revision) && button('Roll back to this', () => rollBack(d)),
         d.State === 'failed' && isLatest(d) && canRollBack(d.Stack) && button('Roll back', () => rollBack({Stack: d.Stack})),

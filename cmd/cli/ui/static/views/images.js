@@ -1,12 +1,14 @@
 import {request, session, url} from '../api.js';
 import {confirmed, dialog, field, progress} from '../dialog.js';
 import {bytes, imageName, shortID, sortBy} from '../format.js';
-import {button, code, heading, json, lines, link, load, optional, tabs, time} from '../parts.js';
+import {button, code, heading, json, lines, link, load, muted, optional, tabs, time} from '../parts.js';
 import {me, read} from '../store.js';
 import {size, table} from '../table.js';
 import {build, builds} from './builds.js';
 import {containerLink, containersPath, serviceOf} from './containers.js';
 import {servicesPath} from './tasks.js';
+
+const clusterPath = '/api/skein/images';
 
 /**
  * A node pulls a service's image by its digest, so it has no tag. The service knows the tag, and the digest tells two versions apart.
@@ -35,7 +37,7 @@ export const images = tab => [
   heading('Images', {about: `On ${me().info.Name}`, actions: managesNode() && [button('Pull', pull), button('Build', build, 'primary')]}),
   tabs(['images'], tab, {
     Local: () => load(['/api/images/json', containersPath], local),
-    Cluster: me().cluster && (() => load('/api/skein/images', list => table('images that were built or loaded in the cluster', list, {
+    Cluster: me().cluster && (() => load(clusterPath, list => table('images that were built or loaded in the cluster', list, {
       Image: i => i.Name, Digest: i => code(shortID(i.Digest)), Origin: i => `${i.How} on ${i.Node}`, Named: i => time(i.At), Nodes: i => i.Nodes?.join(', '),
     }))),
     Builds: managesNode() && builds,
@@ -44,17 +46,22 @@ export const images = tab => [
 
 /**
  * Links to the services that run an image or are pinned to it, as one without tasks is, and to its other containers.
+ * Without any, the managers may still keep it, as for the rollback that brings a removed app back.
  * @param {docker.ListedImage} listed
  * @param {docker.ListedContainer[]} containers
  * @param {docker.Service[]} services
+ * @param {endpoint.ClusterImage[]} ofCluster
  */
-function usersOf({Id, RepoDigests}, containers, services) {
+function usersOf({Id, RepoDigests}, containers, services, ofCluster) {
   const digests = [Id, ...(RepoDigests ?? []).map(name => name.split('@')[1])];
   const pinned = services.filter(s => digests.includes(s.Spec.TaskTemplate.ContainerSpec?.Image?.split('@')[1])).map(s => s.Spec.Name);
   const {tasks = [], others = []} = Object.groupBy(containers.filter(c => c.ImageID === Id), c => (serviceOf(c.Labels) ? 'tasks' : 'others'));
 
   const names = new Set([...pinned, ...tasks.map(c => serviceOf(c.Labels))]);
-  return [...[...names].map(name => link(name, 'services', name)), ...others.map(containerLink)];
+  const users = [...[...names].map(name => link(name, 'services', name)), ...others.map(containerLink)];
+
+  const needed = ofCluster.find(i => i.NeededBy && digests.includes(i.Digest));
+  return needed && !users.length ? [muted(`kept for ${needed.NeededBy}`)] : users;
 }
 
 /**
@@ -63,7 +70,8 @@ function usersOf({Id, RepoDigests}, containers, services) {
  */
 function local(all, containers) {
   const services = me().cluster ? read(servicesPath).data : [];
-  const list = all.map(i => ({...i, users: usersOf(i, containers, services ?? [])}));
+  const ofCluster = me().cluster ? optional(clusterPath) : [];
+  const list = all.map(i => ({...i, users: usersOf(i, containers, services ?? [], ofCluster)}));
   const rows = list.flatMap(i => (i.RepoTags?.length ? i.RepoTags.map(tag => ({...i, ID: tag, name: tag})) : {...i, ID: i.Id, name: untagged(i)}));
   return table('images', sortBy(rows, i => i.name), {
     Image: i => link(i.name, 'image', i.Id),

@@ -116,7 +116,7 @@ function node(n, id, tab) {
     tabs(['nodes', id], tab, {
       Tasks: () => load([tasksPath('node', n.ID), servicesPath], (/** @type {docker.Task[]} */ tasks, services) =>
         taskTable(tasks, naming(services), {useOf: taskUses()})),
-      Usage: () => charts('node', n.ID),
+      Usage: me().seesNodeFigures && (() => charts('node', n.ID)),
       Details: () => card('Node', facts({
         ID: code(n.ID), Architecture: n.Description?.Platform?.Architecture, Version: n.Description?.Engine?.EngineVersion, Joined: time(n.CreatedAt),
       })),

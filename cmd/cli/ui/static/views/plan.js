@@ -93,10 +93,29 @@ const plannedVolume = v => `volume ${v.Name}: ${v.Effect}${v.Nodes ? ` on ${v.No
 export const atStake = ({Notices = []}) => [...new Set(Notices.filter(n => n.Allow).map(n => n.Allow))];
 
 /**
- * The browser submits no form until each of these boxes is ticked.
- * @param {string} name
+ * The browser submits no form until such a box is ticked.
+ * @param {string} name of the field
+ * @param {...Content} text
  */
-const allowBox = name => h('label.check', h('input', {type: 'checkbox', name: 'allow', required: true}), h('span', 'Allow ', code(plain(name))));
+export const consentBox = (name, ...text) => h('label.check', h('input', {type: 'checkbox', name, required: true}), h('span', text));
+
+/**
+ * What allowing a name does, by the code of its refusal. "Allow shop_data" could be read as "keep it".
+ * @type {Record<string, string>}
+ */
+const effects = {
+  'replaced-storage': 'Go on without the data in',
+  'removed-data': 'Leave behind the data of',
+  'deleted-backups': 'Delete older backups of',
+};
+
+/** @param {project.PlanNotice[]} notices */
+function allowBoxes(notices) {
+  /** @param {project.PlanNotice} notice */
+  const effectOf = notice => effects[notice.Code] ?? 'Accept the risk named above for';
+  const distinct = new Map(notices.filter(n => n.Allow).map(n => [`${effectOf(n)} ${n.Allow}`, n]));
+  return [...distinct.values()].map(n => consentBox('allow', `${effectOf(n)} `, code(plain(n.Allow))));
+}
 
 /**
  * The step of a dialog that shows a plan, which is a promise.
@@ -110,6 +129,7 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
   const plan = await planning;
   const notices = rankedNotices(plan, warnings);
   const isRefused = plan.Notices?.some(n => n.Refuses);
+  const givesOtherData = plan.Notices?.some(n => n.Code === 'other-data');
   const danger = isRefused || plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
   return {
     body: [
@@ -117,10 +137,11 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
       notices.map(drawNotice),
       plan.Changes?.length ? changes(plan.Changes) : h('p', none),
       plan.Rollout && h('p.muted', `Rollout: ${plain(plan.Rollout)}`),
-      atStake(plan).map(allowBox),
+      allowBoxes(plan.Notices ?? []),
+      givesOtherData && consentBox('otherData', 'Switch to the other data'),
     ],
     verb: danger ? `${verb} anyway` : verb,
-    danger: danger || plan.Changes?.some(c => c.Kind === 'service' && c.Action === 'remove'),
+    danger: danger || givesOtherData || plan.Changes?.some(c => c.Kind === 'service' && c.Action === 'remove'),
     submit: async () => void (await submit(plan)),
   };
 }

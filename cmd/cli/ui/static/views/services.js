@@ -3,7 +3,7 @@ import {action, confirmed} from '../dialog.js';
 import {h} from '../dom.js';
 import {bytes, count, imageName, number, plain, sentence, sortBy} from '../format.js';
 import {logs} from '../logs.js';
-import {badge, button, card, code, facts, heading, json, lines, link, load, meter, note, optional, pairs, tabs, time} from '../parts.js';
+import {badge, button, card, code, facts, heading, json, lines, link, load, meter, note, optional, pairs, tabs, time, withNodeNames} from '../parts.js';
 import {me, read} from '../store.js';
 import {table} from '../table.js';
 import {judgement, serviceHealthCard} from './app/health.js';
@@ -11,8 +11,8 @@ import {stateBadge} from './app/stop.js';
 import {addRoute, restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
 import {charts} from './metrics.js';
+import {networkLink} from './networks.js';
 import {cause, fieldChanges} from './plan.js';
-import {keptLogs} from './search.js';
 import {isProjectFile} from './secrets.js';
 import {naming, runs, servicesPath, stackOf, tasksPath, taskTable, taskTerminal, withHostnames} from './tasks.js';
 import {why} from './why.js';
@@ -118,11 +118,10 @@ function service(s, tab) {
     rollout(s, optional(path), mine),
     !isJob(s) && (health(s) !== 'healthy' || rolloutBadge(s)) && reasons(optional(path)),
     serviceHealthCard(judgement(s.ID)),
-    tabs(['services', s.Spec.Name], tab, {
+    tabs(['services', s.Spec.Name], tab === 'search' ? 'logs' : tab, { // Released addresses stay.
       Tasks: () => load(path, (/** @type {docker.Task[]} */ tasks) => taskTable(tasks, names, {all: isJob(s)})),
       Logs: () => load(path, (/** @type {docker.Task[]} */ tasks) =>
-        logs(url`/api/services/${s.ID}/logs`, {tasks: new Map(tasks.map(t => [t.ID, names.both(t)]))})),
-      Search: () => keptLogs(s.Spec.Name),
+        logs(url`/api/services/${s.ID}/logs`, {tasks: new Map(tasks.map(t => [t.ID, names.both(t)])), scope: {stack: stackOf(s), service: s.Spec.Name}})),
       Terminal: mine && (() => load(path, (/** @type {docker.Task[]} */ tasks) => taskTerminal(tasks, names))),
       Revisions: me().mayDeploy(stackOf(s)) && (() => revisions(s, mine)),
       Usage: () => charts('service', s.ID, s.Spec.TaskTemplate.Resources?.Limits),
@@ -141,7 +140,7 @@ function reasons(tasks) {
   const errors = [...slots.values()].filter(slot => !slot.some(runs))
     .map(slot => slot.slice(0, 2).find(t => t.Status.Err)?.Status.Err)
     .filter(Boolean);
-  return [...Map.groupBy(errors, text => text)].slice(0, 5).map(([text, all]) => note('warn', h('b', count(all.length, 'task'), ': '), plain(text)));
+  return [...Map.groupBy(errors, text => text)].slice(0, 5).map(([text, all]) => note('warn', h('b', count(all.length, 'task'), ': '), plain(withNodeNames(text))));
 }
 
 /**
@@ -197,7 +196,7 @@ function details(s) {
       Image: code(c.Image),
       Command: code([...(c.Command ?? []), ...(c.Args ?? [])].join(' ')),
       Ports: lines(ports(s)),
-      Networks: lines(Networks?.map(({Target}) => link(optional('/api/networks').find(n => n.Id === Target)?.Name ?? Target, 'networks', Target))),
+      Networks: lines(Networks?.map(({Target}) => networkLink(Target))),
       Mounts: lines(c.Mounts?.map(m => `${m.Type} ${m.Source ?? ''} at ${m.Target}`)),
       'Project files': lines(files.map(r => code(r.File?.Name))),
       Secrets: lines(secrets.map(r => r.SecretName)),

@@ -2,7 +2,7 @@ import {url} from '../api.js';
 import {h} from '../dom.js';
 import {compare, imageName, number, plain, shortID} from '../format.js';
 import {logs} from '../logs.js';
-import {badge, card, checkbox, code, facts, heading, json, lines, link, load, note, optional, tabs, time} from '../parts.js';
+import {badge, card, checkbox, code, facts, heading, json, lines, link, load, note, optional, tabs, time, withNodeNames} from '../parts.js';
 import {state} from '../route.js';
 import {me, redraw} from '../store.js';
 import {size, table} from '../table.js';
@@ -65,9 +65,8 @@ const cpuShare = cpus => h('data', {value: Math.round(cpus * 1e6)}, `${number(cp
  * The managers record the ids of nodes and of their accounts, where a person wants names. A user is named as in the sidebar.
  * @param {string} [text]
  */
-export const withHostnames = (text = '') => text
+export const withHostnames = (text = '') => withNodeNames(text)
   .replace(/^user (?=\S+$)/, '')
-  .replace(/(?<=node )\w{25}/g, id => hostname(optional('/api/nodes').find(n => n.ID === id) ?? {ID: id}))
   .replace(/\buid (\d+) on node /g, (_, uid) => (uid === '0' ? 'root on ' : `local user ${uid} on `));
 
 /** @param {string} [name] of a task's container, such as shop_web.1.ID */
@@ -135,11 +134,11 @@ export function taskTable(tasks, names, {all = false, useOf} = {}) {
     Node: t => t.NodeID && link(names.node(t), 'nodes', t.NodeID),
     Image: t => code(imageName(t.Spec.ContainerSpec?.Image)),
     Since: t => time(t.Status.Timestamp),
-    Reason: shown.some(t => t.Status.Err) && (t => plain(t.Status.Err ?? '')),
+    Reason: shown.some(t => t.Status.Err) && (t => plain(withNodeNames(t.Status.Err ?? ''))),
   }, {
     tools: checkbox('Show ended tasks', view.all, on => ((view.all = on), redraw())),
     largestFirst: ['CPU', 'Memory'],
-    sort: useOf && 'Memory', // a phone shows no headers to sort by
+    sort: useOf && 'Memory',
   });
 }
 
@@ -156,9 +155,9 @@ export const task = (id, tab) => load(url`/api/tasks/${id}`, (/** @type {docker.
       actions: why('task', t.ID),
       about: ['Task of ', link(service.Spec.Name, 'services', service.Spec.Name), t.NodeID && [' on ', link(names.node(t), 'nodes', t.NodeID)]],
     }),
-    t.Status.Err && note('bad', plain(t.Status.Err)),
+    t.Status.Err && note('bad', plain(withNodeNames(t.Status.Err))),
     tabs(['task', id], tab, {
-      Logs: container && (() => logs(url`/api/tasks/${id}/logs`)),
+      Logs: container && (() => logs(url`/api/tasks/${id}/logs`, {scope: {stack: stackOf(service), service: service.Spec.Name, task: t.ID}})),
       Terminal: container && me().mayChangeService(stackOf(service), service.Spec.Name) && (() => taskTerminal([t], names)),
       Details: () => card('Task', facts({
         ID: code(t.ID),

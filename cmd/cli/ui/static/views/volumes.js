@@ -5,7 +5,7 @@ import {bytes, number, plain, sortBy} from '../format.js';
 import {badge, button, card, code, empty, heading, icon, lines, link, load, muted, note, optional, output, time} from '../parts.js';
 import {me, read} from '../store.js';
 import {size, table} from '../table.js';
-import {backUpButtons, statusPath} from './backups.js';
+import {backUpButtons, savedBackups, statusPath} from './backups.js';
 import {containerLink, containersPath, serviceOf} from './containers.js';
 
 const maxPreview = 256 << 10; // bytes
@@ -15,7 +15,7 @@ const clusterPath = '/api/skein/clustervolumes';
  * @param {string} [name]
  * @param {...string} path
  */
-export const volumes = (name, ...path) => (name ? files(name, path) : [
+export const volumes = (name, ...path) => (name ? [files(name, path), !path.length && backupsCard(name)] : [
   heading('Volumes'),
   me().cluster && card('Of the cluster', load(clusterPath, ofCluster)),
   me().admin && !session.Team && card(`On ${me().info.Name}`, load(['/api/volumes', containersPath], ofNode)),
@@ -117,6 +117,12 @@ const ofCluster = list => table('volumes of the cluster', list, {
   Problem: list.some(v => v.Waiting || v.Problem) && (v => plain(v.Waiting ?? v.Problem ?? '')),
   Actions: me().deploysAny && (v => h('div.actions', backUpButtons(v, optional(statusPath)))),
 });
+
+/** @param {string} name */
+function backupsCard(name) {
+  const volume = me().admin && me().cluster && optional(clusterPath).find(v => v.Name === name);
+  return volume && card('Backups', h('div', savedBackups(name)), h('div.actions', backUpButtons(volume, optional(statusPath))));
+}
 
 /**
  * @param {string} volume

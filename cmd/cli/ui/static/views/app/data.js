@@ -5,17 +5,60 @@ import {action} from '../../dialog.js';
 import {h} from '../../dom.js';
 import {bytes, duration, plain, sentence} from '../../format.js';
 import {badge, code, empty, facts, lines, link, load, note, optional, time} from '../../parts.js';
-import {me} from '../../store.js';
-import {backUpButtons, backUpNow, statusPath} from '../backups.js';
+import {me, read} from '../../store.js';
+import {backUpButtons, backUpNow, savedBackups, statusPath} from '../backups.js';
 import {shortName} from './model.js';
 
 /** @param {string} stack */
+const volumesPath = stack => url`/api/skein/clustervolumes?stack=${stack}&external=1`;
+
+/** @param {string} stack */
 export function dataTab(stack) {
-  const volumesPath = url`/api/skein/clustervolumes?stack=${stack}&external=1`;
-  return load([volumesPath, statusPath], (/** @type {volume.Volume[]} */ volumes, statuses) => {
-    if (!volumes.length) return empty('This app has no volumes.');
-    return h('div.columns', volumes.map(volume => volumeCard(stack, volume, statuses)));
+  return load([volumesPath(stack), statusPath], (/** @type {volume.Volume[]} */ volumes, statuses) => volumeCards(stack, volumes, statuses));
+}
+
+/**
+ * An app that was removed with its volumes may still have their backups, which only admins can list.
+ * @param {string} stack
+ */
+export function removedDataTab(stack) {
+  if (!me().admin) return [dataTab(stack), h('p.muted', 'An admin can list and restore the backups of a removed app here.')];
+
+  const {data: saved, error} = read('/api/skein/backups', {slow: true});
+  return load([volumesPath(stack), '/api/skein/clustervolumes', statusPath], (/** @type {volume.Volume[]} */ own, all, statuses) => {
+    const volumes = [...own, ...knownByBackups(stack, saved ?? [], all).filter(v => !own.some(o => o.Name === v.Name))];
+    if (!volumes.length && !saved && !error) return h('p.empty.loading', 'Loading…');
+    return [
+      error && note('warn', `The backups of deleted volumes cannot be listed: ${plain(error.message)}`),
+      volumeCards(stack, volumes, statuses),
+    ];
   });
+}
+
+/**
+ * A backup does not name its app. As for "skein backup restore --stack", the volume's name decides, unless another app has that volume.
+ * @param {string} stack
+ * @param {backup.Backup[]} saved
+ * @param {volume.Volume[]} all the volumes of the cluster
+ * @returns {volume.Volume[]}
+ */
+function knownByBackups(stack, saved, all) {
+  const ofVolumes = saved.filter(b => b.Kind === 'volume' || b.Kind === 'dump');
+  const names = new Set(ofVolumes.map(b => b.Subject).filter(name => name.startsWith(`${stack}_`)));
+
+  /** @type {(name: string) => volume.Volume} */
+  const volumeOf = Name => all.find(v => v.Name === Name) ?? {Name, Kind: 'volume', Copies: [], OutOfReach: true};
+  return [...names].sort().map(volumeOf).filter(v => !v.Stack);
+}
+
+/**
+ * @param {string} stack
+ * @param {volume.Volume[]} volumes
+ * @param {backup.Status[]} statuses
+ */
+function volumeCards(stack, volumes, statuses) {
+  if (!volumes.length) return empty('This app has no volumes.');
+  return h('div.columns', volumes.map(volume => volumeCard(stack, volume, statuses)));
 }
 
 /**
@@ -31,7 +74,7 @@ function volumeCard(stack, volume, statuses) {
   const problems = [volume.Waiting, volume.Problem, backups?.Problem, standby?.Problem, standby?.NoQuorum];
   const inUse = services.length > 0;
   return h('section.card', {key: volume.Name},
-    h('div.title', h('h2', plain(volume.Name)), inUse || backups ? backupBadge(backups) : badge('unused')),
+    h('div.title', h('h2', plain(volume.Name)), inUse || backups ? backupBadge(backups) : badge(volume.Copies.length ? 'unused' : 'no copy')),
     problems.filter(Boolean).map(text => note('warn', sentence(plain(text)))),
     facts({
       'Used by': lines(services.map(name => link(shortName(stack, name), 'services', name))),
@@ -42,6 +85,7 @@ function volumeCard(stack, volume, statuses) {
         Schedule: code(backups.Schedule),
         'Restore tested': describeVerification(backups),
       }),
+      Backups: !inUse && !backups && me().admin && savedBackups(volume.Name),
       'Standby copy': describeStandby(standby),
     }),
     inUse && !backups && h('p.muted', adviceWithoutBackup(volume, status?.Unprotected)),
@@ -98,6 +142,6 @@ function describeStandby(standby) {
  * @param {string} stack
  */
 export function backUpButton(stack) {
-  const hasTarget = optional(statusPath).some(status => status.Stack === stack && status.Target);
-  return hasTarget && me().mayBackUpStack(stack) && action('Back up now', () => backUpNow(stack, {Stack: stack}));
+  const canRun = optional(statusPath).some(status => status.Stack === stack && status.Target && !status.CannotRun);
+  return canRun && me().mayBackUpStack(stack) && action('Back up now', () => backUpNow(stack, {Stack: stack}));
 }

@@ -6,7 +6,7 @@ import {h} from '../../dom.js';
 import {plain} from '../../format.js';
 import {button, muted, note, output, time} from '../../parts.js';
 import {go} from '../../route.js';
-import {atStake, planStep} from '../plan.js';
+import {atStake, consentBox, planStep} from '../plan.js';
 import {discardDraft, draftOf, keepDraft} from './drafts.js';
 import {origin} from './file.js';
 import {recordPath, stackPath} from './model.js';
@@ -46,11 +46,11 @@ async function deployedSource(stack) {
 const contentOf = files => JSON.stringify(files.map(({Name, Text}) => [Name, Text.replaceAll('\r\n', '\n')]));
 
 /**
- * Reports whether the deployed files are neither those that a draft began with, nor those that it has sent.
+ * Reports whether the deployed files are not those that a draft began with, has sent, or has now.
  * @param {Draft} draft
  * @param {project.Source} [source]
  */
-const isOvertaken = (draft, source) => Boolean(source) && ![draft.basis, draft.sent].includes(contentOf(source.Files));
+const isOvertaken = (draft, source) => Boolean(source) && ![draft.basis, draft.sent, contentOf(draft.files)].includes(contentOf(source.Files));
 
 /** @param {project.Source} source */
 const overtakenNote = source => [
@@ -94,6 +94,31 @@ function draftNote(stack, draft) {
 /** @param {number} index */
 const fieldName = index => (index ? `text${index}` : 'text');
 
+/**
+ * Keeps the numbers beside the lines of the text area that comes before the gutter. Errors name lines by them.
+ * @param {HTMLElement} gutter
+ */
+function numberLines(gutter) {
+  const area = /** @type {HTMLTextAreaElement} */ (gutter.previousElementSibling);
+  const follow = () => (gutter.scrollTop = area.scrollTop);
+  function count() {
+    gutter.textContent = area.value.split('\n').map((_, i) => i + 1).join('\n');
+    follow();
+  }
+
+  area.addEventListener('input', count);
+  area.addEventListener('scroll', follow);
+  count();
+}
+
+/**
+ * @param {project.SourceFile} file
+ * @param {number} index
+ */
+const fileField = ({Name, Text}, index) => h('label.field', h('span', plain(Name)), h('div.numbered',
+  h('textarea', {name: fieldName(index), rows: index ? 8 : 16, spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off'}, Text),
+  h('div.gutter', {'aria-hidden': 'true', mount: numberLines})));
+
 /** @param {string} [stack] empty for a new one */
 export function editFile(stack = '') {
   dialog(stack ? `Edit the file of ${stack}` : 'Deploy a Compose file', async () => {
@@ -129,7 +154,7 @@ export function editFile(stack = '') {
         !stack && field('Stack', 'stack', {value: shown.stack, hint: 'By default, the name: at the top of the file.'}),
         stack && !kept && (source ? origin(source) : note('warn', 'No file is recorded yet. Paste the file of the stack.')),
         kept && source?.Outdated && origin(source),
-        shown.files.map((file, i) => field(plain(file.Name), fieldName(i), {rows: i ? 8 : 16, value: file.Text})),
+        shown.files.map(fileField),
         source && muted('Built images, project files and secrets stay as deployed. ',
           'Make the same change in your repository, or its next deploy takes it back.'),
         field('Variables', 'variables', {rows: 2, value: shown.variables, hint: variablesHint}),
@@ -141,12 +166,6 @@ export function editFile(stack = '') {
     };
   });
 }
-
-/**
- * The browser submits no form until this box is ticked.
- * @param {project.Source} source
- */
-const replaceBox = source => h('label.check', h('input', {type: 'checkbox', name: 'replace', required: true}), h('span', `Replace the files of ${source.Deploy}`));
 
 /**
  * @param {Draft} draft
@@ -177,5 +196,5 @@ async function propose(draft, {isNew, rollback}) {
   // This is read after the plan. The managers refuse the plan if a deploy comes later still.
   const current = await deployedSource(stack);
   if (!isOvertaken(draft, current)) return step;
-  return {...step, body: [overtakenNote(current), step.body, replaceBox(current)]};
+  return {...step, body: [overtakenNote(current), step.body, consentBox('replace', `Replace the files of ${current.Deploy}`)]};
 }

@@ -26,10 +26,11 @@ export function logsTab(app) {
   const filters = JSON.stringify({service: Object.fromEntries(services.map(s => [s.ID, true]))});
   const leavesOut = !chosen && services.length > maxServices;
   return [
-    leavesOut && note('warn', `These are the logs of the first ${maxServices} services. Choose any other by name.`),
+    leavesOut && note('warn', `Only the first ${maxServices} services are followed. Choose any other by name. A search covers all.`),
     load(url`/api/tasks?filters=${filters}`, (/** @type {docker.Task[]} */ tasks) => logs(followed.map(s => url`/api/services/${s.ID}/logs`), {
       tasks: new Map(tasks.map(task => [task.ID, names.name(task)])),
       tools: chooser,
+      scope: {stack: app.Name, service: app.Services.find(s => s.ID === view.id)?.Name},
     })),
   ];
 }

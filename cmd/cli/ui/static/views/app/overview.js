@@ -29,7 +29,7 @@ function servicesCard(app) {
     Address: s => addresses([s]),
     Tasks: taskCount,
     'Recent requests': app.Services.some(s => s.Traffic) && (({Traffic: t}) => t && `${number(t.Requests)}, ${number(t.Errors)} failed`),
-    Actions: !app.Stopped && me().mayDeploy(app.Name) && (s => serviceActions(app, s)),
+    Actions: app.Services.some(s => me().mayChangeService(app.Name, s.Name)) && (s => serviceActions(app, s)),
   }));
 }
 

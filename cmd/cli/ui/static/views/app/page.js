@@ -17,7 +17,7 @@ import {overviewTab} from './overview.js';
 import {previewsPath, previewsTab, removePreviewButton} from './previews.js';
 import {removeStack} from './removal.js';
 import {requestsTab} from './requests.js';
-import {stateBadge, stopOrStartButton, stoppedBy} from './stop.js';
+import {startButton, stateBadge, stopButton, stoppedBy} from './stop.js';
 import {terminalTab} from './terminal.js';
 import {variablesTab} from './variables.js';
 
@@ -29,12 +29,13 @@ import {variablesTab} from './variables.js';
 export function appPage(app, tab, service) {
   const mayDeploy = me().mayDeploy(app.Name);
   const mayChange = me().mayChangeStack(app.Name);
+  const hasAllGrants = me().hasAllGrants(app.Name);
   const preview = optional(previewsPath).find(p => p.Stack === app.Name);
   const productionActions = mayDeploy && [
     backUpButton(app.Name),
-    mayChange && stopOrStartButton(app),
-    button('Remove', () => removeStack(app.Name)),
-    mayChange && !app.Stopped && button('Edit file', () => editFile(app.Name), 'primary'),
+    app.Stopped ? hasAllGrants && startButton(app.Name) : mayChange && stopButton(app.Name),
+    me().mayRemove(app.Name) && button('Remove', () => removeStack(app.Name)),
+    mayChange && button('Edit file', () => editFile(app.Name), 'primary'),
   ];
   return [
     heading(app.Name, {
@@ -43,14 +44,14 @@ export function appPage(app, tab, service) {
       actions: [why('stack', app.Name), preview ? removePreviewButton(preview) : productionActions],
     }),
     app.Stopped && note('warn', h('span', stoppedBy(app), '.')),
-    mayDeploy && !mayChange && note('warn', 'A service of this app needs a grant that you lack, so you can change only its other services.'),
+    mayDeploy && !hasAllGrants && note('warn', 'A service of this app needs a grant that you lack, so you can change only its other services.'),
     lockNote(app.Name),
     stuckNote(app.Deploy?.Stuck),
     tabs(['apps', app.Name], tab, {
       Overview: () => overviewTab(app),
       Logs: () => logsTab(app),
       Requests: mayDeploy && (() => requestsTab(app.Name)),
-      Terminal: mayDeploy && (() => terminalTab(app, service)),
+      Terminal: mayDeploy && me().isPossible(app.Name, 'change-service') && (() => terminalTab(app, service)),
       Variables: !preview && (() => variablesTab(app.Name)),
       File: mayDeploy && (() => fileTab(app.Name)),
       History: () => historyTab(app.Name),

@@ -1,10 +1,10 @@
-// The page of an app that has no services. Its history, file, variables and volumes outlast a removal.
+// The page of an app that has no services. Its history, file, variables, volumes and backups outlast a removal.
 
 import {url} from '../../api.js';
 import {badge, button, heading, load, note, tabs} from '../../parts.js';
 import {me} from '../../store.js';
 import {canRollBack, rollBack} from '../deploys.js';
-import {dataTab} from './data.js';
+import {removedDataTab} from './data.js';
 import {editFile} from './editor.js';
 import {fileTab} from './file.js';
 import {historyTab} from './history.js';
@@ -31,8 +31,8 @@ export function removedAppPage(stack, tab) {
       tabs(['apps', stack], tab, {
         History: () => historyTab(stack),
         File: mayDeploy && (() => fileTab(stack)),
-        Variables: mayDeploy && (() => variablesTab(stack)),
-        Data: () => dataTab(stack),
+        Variables: mayDeploy && (() => variablesTab(stack, {isRemoved: true})),
+        Data: () => removedDataTab(stack),
       }),
     ];
   });

@@ -20,11 +20,11 @@ export function stateBadge({State, Stopped}) {
 /** @param {health.App} app */
 export const stoppedBy = ({Stopped: stop}) => stop && ['Stopped ', time(stop.Since), ` by ${plain(withHostnames(stop.By))}`];
 
-/** @param {health.App} app */
-export function stopOrStartButton({Name, Stopped}) {
-  if (!Stopped) return button('Stop', () => askToStop(Name));
-  return action('Start', () => post(`${stackPath(Name)}/start`), `Starting ${Name}.`, 'primary');
-}
+/** @param {string} stack */
+export const startButton = stack => action('Start', () => post(`${stackPath(stack)}/start`), `Starting ${stack}.`, 'primary');
+
+/** @param {string} stack */
+export const stopButton = stack => button('Stop', () => askToStop(stack));
 
 /** @param {string} stack */
 function askToStop(stack) {

@@ -25,11 +25,19 @@ const scopes = [
   {name: 'previews', list: 'Previews', effect: 'Each preview gets a change with its next deploy.'},
 ];
 
-/** @param {string} stack */
-export function variablesTab(stack) {
+const effectWhenRemoved = 'The app is removed. These are kept for its next deploy.';
+
+/**
+ * @param {string} stack
+ * @param {{isRemoved?: boolean}} [options]
+ */
+export function variablesTab(stack, {isRemoved = false} = {}) {
   if (!me().mayDeploy(stack)) return empty('Variables need the role ', code(`deploy:${stack}`), '.');
+
+  /** @param {Omit<Scope, 'stack'>} scope */
+  const effectOf = scope => (isRemoved && scope.name === 'production' ? effectWhenRemoved : scope.effect);
   /** @param {project.Record} record */
-  const draw = record => scopes.map(scope => scopeCard({...scope, stack}, record[scope.list] ?? []));
+  const draw = record => scopes.map(scope => scopeCard({...scope, stack, effect: effectOf(scope)}, record[scope.list] ?? []));
   return load(recordPath(stack), draw);
 }
 
