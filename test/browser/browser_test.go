@@ -84,6 +84,7 @@ func walk(t *testing.T, script string, env ...string) {
 	cmd.Env = append(append(os.Environ(), env...),
 		"SKEIN="+l.Binary, "SKEIN_HOST="+l.Nodes[0].Socket, "WORKER_HOST="+l.Nodes[2].Socket, "CHROMIUM="+chromium, "BUSYBOX="+busybox,
 		"PULL_IMAGE="+l.Image("v1"), "SCRATCH="+t.TempDir(), "CLUSTER="+cluster, "NODES="+string(nodes))
+	cmd.Env = append(cmd.Env, serveBucket(t, l)...)
 	out, err := cmd.CombinedOutput()
 	if t.Logf("\n%s", out); err != nil {
 		t.Fatal(err)

@@ -245,10 +245,11 @@ export function teamDay({admin, deployer, reader}) {
     },
 
     async 'a locked app is not removed'() {
-      await skein('stack lock -m stocktaking notes');
-      await deployer.see('stocktaking');
       await deployer.press('Remove');
       await deployer.fill('again', 'notes');
+      await skein('stack lock -m stocktaking notes');
+      await deployer.see('stocktaking');
+      await deployer.page.locator('.heading button', {hasText: 'Remove'}).waitFor({state: 'detached'});
       await deployer.answer('Remove');
       await deployer.see('stocktaking', 'dialog [role=alert]');
       await assertTaskHas('notes', production);

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import {existsSync} from 'node:fs';
 import fs from 'node:fs/promises';
+import {actionSteps} from './actions.mjs';
 import {newPage, serve} from './driver.mjs';
 import {machineSteps} from './machines.mjs';
 import {outageSteps} from './truth.mjs';
@@ -354,14 +355,18 @@ const steps = {
   },
 
   async 'search kept logs and the audit log'() {
-    for (const [place, pattern] of [['services/shop_web/search', 'serving v1'], ['events/audit', 'update']]) {
-      await go(place);
-      await fill('pattern', pattern);
-      await press('Search');
-      await row(pattern).waitFor();
-      await check(place.split('/').at(-1));
-    }
+    await go('services/shop_web/search'); // a released address
+    await page.getByLabel('Search logs').fill('serving v1');
+    await see(/^serving v1$/, '.log');
+
+    await go('events/audit');
+    await fill('pattern', 'update');
+    await press('Search');
+    await row('update').waitFor();
+    await check('audit');
   },
+
+  ...actionSteps({page, go, see, row, press, answer, finish, fill}),
 
   ...outageSteps({page, go, see, check}),
 

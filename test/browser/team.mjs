@@ -7,6 +7,7 @@ import fs from 'node:fs/promises';
 import {promisify} from 'node:util';
 import {dataSteps} from './data.mjs';
 import {teamDay} from './day.mjs';
+import {keptSteps} from './kept.mjs';
 import {volumeKinds} from './kinds.mjs';
 import {startProvider} from './provider.mjs';
 import {recentRequests} from './requests.mjs';
@@ -224,13 +225,15 @@ await walk({
     await root.see('there is no backup target nowhere', 'dialog');
     await root.check('team-gate');
     assert.equal(await root.page.locator('dialog form:not([hidden])').evaluate(form => form.checkValidity()), false);
-    await root.page.getByLabel('Allow nowhere').check();
+    await root.page.getByLabel('Accept the risk named above for nowhere').check();
     await root.finish('Deploy anyway');
     assert.match(await skein('deploy inspect risky.1'), /Allowed: nowhere/);
     await skein('stack rm risky');
   },
 
   ...truthSteps({admin: root, deployer: ann, reader: bob}),
+
+  ...keptSteps({admin: root, deployer: ann, reader: bob}),
 
   async 'revoke a session, and log out'() {
     await root.follow('Cluster', root.page);

@@ -109,6 +109,7 @@ var Suites = []Suite{
 	{Folder: "test/apps", Test: "TestUploadsBesideADatabase", Tier: Release, Needs: "apps"},
 	{Folder: "test/apps", Test: "TestOldTraefik", Tier: Release, Needs: "traefik"},
 	{Folder: "test/apps", Test: "TestTargetsOutlastTheLeader", Tier: Release, Needs: "apps"},
+	{Folder: "test/browser", Test: "TestPostgreSQL", Tier: CI, Needs: "browser postgresql"},
 	{Folder: "test/browser", Test: "TestViteAppLoadsDuringDeploy", Tier: Release, Needs: "browser apps vite"},
 	{Folder: "test/data", Test: "TestForecast", Tier: Release},
 	{Folder: "test/data", Test: "TestFolderBecomesAVolume", Tier: Release},
