@@ -322,17 +322,6 @@ func (c *Catalog) Forget(cp *Copy, force bool) error {
 	return nil
 }
 
-// CheckUnused refuses to delete a copy that a service starts its tasks on. No container guards it while that service has 0 replicas or is
-// stopped, and the next task would start on an empty volume. A bind is only forgotten, and its files stay.
-func (c *Catalog) CheckUnused(cp *Copy) error {
-	users := names(c.Users(cp))
-	if len(users) == 0 || cp.Kind == volume.Bind {
-		return nil
-	}
-	return errkind.Conflict("volume %s on node %s is in use by service %s: remove that service first, or scale it to 0 and add --force to delete its data",
-		cp.Name, c.nodeName(cp), users[0])
-}
-
 // Holder returns the node of a copy if that has data of its name and is up, else nil.
 func (c *Catalog) Holder(cp *Copy) *store.Node {
 	if n := c.tx.Node(cp.Node); cp.present() && !isDown(n) {

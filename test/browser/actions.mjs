@@ -99,7 +99,7 @@ export function actionSteps({page, go, see, row, press, answer, finish, fill}) {
       await deploy(0);
       await answer('Remove');
       await see('in use by a service', 'dialog [role=alert]');
-      await assert.rejects(skein('volume rm --node "$CLUSTER-n1" till_cash'), /in use by service till_db/);
+      assert.match(await skein('volume ls -q'), /till_cash/);
 
       await skein('stack rm till');
       await finish('Remove');

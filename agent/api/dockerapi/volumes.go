@@ -15,6 +15,7 @@ type Volumes interface {
 	VolumeInspect(ctx context.Context, name string) (volume.Volume, error)
 	VolumeList(ctx context.Context, f Filters) ([]volume.Volume, error)
 	VolumeRemove(ctx context.Context, name string, force bool) error
+	CheckNoServiceUses(ctx context.Context, name string) error
 	VolumesUsage(ctx context.Context) ([]volume.Volume, error) // all, with UsageData
 	VolumesPrune(ctx context.Context, f Filters) (volume.PruneReport, error)
 }
@@ -92,6 +93,14 @@ func (h volumeHandlers) volumeRemove(w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
+
+	// The web UI offers a volume because no service uses it. That may have changed while its dialog was open.
+	if boolQuery(r.URL.Query(), "if-unused") {
+		if err := h.Volumes.CheckNoServiceUses(r.Context(), name); err != nil {
+			return err
+		}
+	}
+
 	remove := h.Volumes.VolumeRemove
 	if h.isClusterVolume(r.Context(), name) {
 		remove = h.Cluster.ClusterVolumeRemove

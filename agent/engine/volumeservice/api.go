@@ -124,17 +124,10 @@ func volumeMatches(v volume.Volume, used bool, f dockerapi.Filters) (bool, error
 	return true, nil
 }
 
-// VolumeRemove deletes a volume that no container has and no service uses. force forgives one that is not there, and one of a service.
+// VolumeRemove deletes a volume that no container has. force forgives one that is not there.
 func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) error {
 	v, err := vs.cfg.Store.Get(name)
 	wasReported := err == nil && !v.Anonymous
-
-	// The managers do not track a volume without an identity, such as one on a file server or the anonymous one of a plain container.
-	if v.ID != "" && !force {
-		if err := vs.unusedByServices(ctx, name); err != nil {
-			return err
-		}
-	}
 	if err := vs.remove(ctx, name, force); err != nil {
 		return err
 	}
@@ -145,24 +138,20 @@ func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) er
 	return nil
 }
 
-// unusedByServices asks the managers, since a service that has 0 replicas or is stopped may have no container here.
-func (vs *Service) unusedByServices(ctx context.Context, name string) error {
-	// A container is the more exact answer, and --force would not get past it.
-	if err := vs.unused(name); err != nil {
-		return err
-	}
-
+// CheckNoServiceUses asks the managers, since a service that has 0 replicas or is stopped may have no container here.
+func (vs *Service) CheckNoServiceUses(ctx context.Context, name string) error {
 	wanted, err := vs.Sync.InUse(ctx)
 	if err != nil {
-		return errkind.Unavailable("remove %s: the managers must say whether a service uses it: %v: try again, or add --force", name, err)
+		return errkind.Unavailable("remove %s: the managers must say whether a service uses it: %v: try again", name, err)
 	}
+
 	if slices.Contains(wanted, name) {
-		return errkind.Conflict("remove %s: volume is in use by a service that has no task now: remove that service first, or add --force to delete its data", name)
+		return errkind.Conflict("remove %s: volume is in use by a service: remove that service first", name)
 	}
 	return nil
 }
 
-// remove is VolumeRemove without the managers.
+// remove is VolumeRemove without the wait for the managers.
 func (vs *Service) remove(ctx context.Context, name string, force bool) error {
 	if v, _ := vs.find(ctx, name); v.Driver != "" {
 		return vs.removeFromPlugin(ctx, v, force)
@@ -270,7 +259,7 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 	if all {
 		wanted, err := vs.Sync.InUse(ctx)
 		if err != nil {
-			return rep, errkind.Unavailable("prune volumes: the managers must say which ones services use: %v: try again, or name them to \"docker volume rm --force\"", err)
+			return rep, errkind.Unavailable("prune volumes: the managers must say which ones services use: %v: try again, or name them to \"docker volume rm\"", err)
 		}
 		for _, name := range wanted {
 			used[name]++

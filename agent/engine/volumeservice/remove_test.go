@@ -64,41 +64,32 @@ func TestWhichContainersHoldAVolume(t *testing.T) {
 	}
 }
 
-func TestRemoveAsksTheManagers(t *testing.T) {
-	stamped := volumes.Volume{Name: "data", ID: "x", Generation: 1}
-	ofService := &usageLeader{inUse: []string{"data"}}
-	silent := &usageLeader{err: errors.New("broken")}
-
+func TestCheckNoServiceUses(t *testing.T) {
 	tests := []struct {
-		name          string
-		volume        volumes.Volume
-		leader        *usageLeader // nil: the node is in no cluster
-		force, isKept bool
+		name      string
+		leader    *usageLeader // nil: the node is in no cluster
+		isRefused bool
 	}{
-		{name: "of a service without a task", volume: stamped, leader: ofService, isKept: true},
-		{name: "of such a service, with force", volume: stamped, leader: ofService, force: true},
-		{name: "of no service", volume: stamped, leader: &usageLeader{}},
-		{name: "the leader fails", volume: stamped, leader: silent, isKept: true},
-		{name: "a full disk is freed without a leader", volume: stamped, leader: silent, force: true},
-		{name: "an anonymous one, without a leader", volume: volumes.Volume{Name: "data", Anonymous: true}, leader: silent},
-		{name: "after the node has left its cluster", volume: stamped},
+		{name: "a service without a task uses it", leader: &usageLeader{inUse: []string{"data"}}, isRefused: true},
+		{name: "services use others", leader: &usageLeader{inUse: []string{"other"}}},
+		{name: "the leader fails", leader: &usageLeader{err: errors.New("broken")}, isRefused: true},
+		{name: "the node is in no cluster"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := &folderNode{T: t, state: t.TempDir()}
 				n.restart()
-				_, _, err := n.vs.cfg.Store.Create(test.volume)
+				_, _, err := n.vs.cfg.Store.Create(volumes.Volume{Name: "data", ID: "x", Generation: 1})
 				n.must(err)
 				if test.leader != nil {
 					n.join(*test.leader)
 				}
 
-				err = n.vs.VolumeRemove(t.Context(), "data", test.force)
+				err = n.vs.CheckNoServiceUses(t.Context(), "data")
 
-				isKept := len(n.vs.cfg.Store.List()) > 0
-				if isKept != test.isKept || (err != nil) != test.isKept {
-					t.Errorf("got %v, and the volume is kept: %v; want it kept: %v", err, isKept, test.isKept)
+				if (err != nil) != test.isRefused {
+					t.Errorf("got %v, want a refusal: %v", err, test.isRefused)
 				}
 			})
 		})

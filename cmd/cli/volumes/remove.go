@@ -31,7 +31,7 @@ import (
 // ExtendRemove gives Docker's volume rm --node. Without it nothing is deleted on another node than the one that is asked.
 func ExtendRemove(c daemon.Client, cmd *cobra.Command) {
 	local := cmd.RunE
-	node := cmd.Flags().String("node", "", "Remove the copy on this node of the cluster; with --force, give up one that is missing, lost, out of reach, or used by a service without tasks")
+	node := cmd.Flags().String("node", "", "Remove the copy on this node of the cluster; with --force, give up one that is missing, lost or out of reach")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *node == "" {
 			return withHint(c, cmd, args, local(cmd, args), "--node NODE")

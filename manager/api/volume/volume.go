@@ -115,7 +115,7 @@ type Request struct {
 	From string `json:",omitempty"`
 	// Near is the node to prefer if Node is empty.
 	Near string `json:",omitempty"`
-	// Force lets place and adopt replace a copy that is usable, and remove give up one that cannot be reached or that a service uses.
+	// Force lets place and adopt replace a copy that is usable, and remove forget one that cannot be reached or that a service waits for.
 	Force bool `json:",omitempty"`
 	// Spare has adopt switch in the volume of this name. Node may then be left out.
 	Spare string `json:",omitempty"`

@@ -27,8 +27,7 @@ prints '^42$' cat shop.sql
 # The forms of "volume restore" that the page only describes.
 remove() {
 	skein service scale -d shop_db=0
-	refused 'in use by service shop_db' skein volume rm --node "$CLUSTER-n1" shop_pg
-	await shop_pg skein volume rm --force --node "$CLUSTER-n1" shop_pg
+	await shop_pg skein volume rm --node "$CLUSTER-n1" shop_pg
 }
 remove
 skein volume restore shop_pg pg.tar.zst

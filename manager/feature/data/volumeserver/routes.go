@@ -164,13 +164,10 @@ func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outco
 		}
 		out = volume.Outcome{Node: cp.Hostname, NodeID: cp.Node}
 		node = c.Holder(cp)
-		switch {
-		case node == nil:
-			return c.Forget(cp, r.Force)
-		case !r.Force:
-			return c.CheckUnused(cp)
+		if node != nil {
+			return nil // The record goes when the node reports that it has deleted the data.
 		}
-		return nil // The record goes when the node reports that it has deleted the data.
+		return c.Forget(cp, r.Force)
 	})
 	if err == nil && node != nil {
 		err = s.call(node, func(c volumepb.NodeVolumesClient) error {

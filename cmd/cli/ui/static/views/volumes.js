@@ -96,7 +96,7 @@ function askToRemove(name, {stack, isSpare}) {
       `This is data of app ${stack}. If you keep it, the app can use it again.`),
     h('p', 'Its files are deleted. This cannot be undone.'),
   ];
-  dialog(`Remove ${name}?`, () => removalStep(name, consequence, () => request('DELETE', url`/api/volumes/${name}`)));
+  dialog(`Remove ${name}?`, () => removalStep(name, consequence, () => request('DELETE', url`/api/volumes/${name}?if-unused=1`)));
 }
 
 /**
