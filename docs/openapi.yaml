@@ -25,6 +25,13 @@ components:
             - "null"
         Name:
           type: string
+        RefusedActions:
+          description: RefusedActions are those that the state of the query's stack rules out now, whatever the rights. They bind an admin too.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Rights:
           $ref: '#/components/schemas/account.Rights'
           description: Rights is set if the query has `rights=1`, unless the user is an admin, who may do everything.
@@ -93,6 +100,9 @@ components:
     account.Rights:
       description: Rights is what the access rules allow a user, for a client that offers nothing else.
       properties:
+        Confined:
+          description: 'Confined: the user reads only stacks, and so gets no figures of nodes or of the whole cluster.'
+          type: boolean
         Deploy:
           description: 'Deploy: the user may deploy at least one stack.'
           type: boolean
@@ -738,6 +748,9 @@ components:
     backup.Status:
       description: Status is how the backups of a volume, or those of the cluster's state in one target, are doing.
       properties:
+        CannotRun:
+          description: 'CannotRun says that a backup which is started now would save nothing: the data is out of reach, the target is on hold, or a dump has no task because its stack is stopped.'
+          type: boolean
         Keep:
           type: string
         Kind:
@@ -1698,6 +1711,9 @@ components:
           description: 'the verb that gave the name: "load", "build", …'
           type: string
         Name:
+          type: string
+        NeededBy:
+          description: NeededBy says in words what the image is kept for, such as the rollback of a removed stack. Only an image that the answering manager has itself has it.
           type: string
         Node:
           description: hostname of the node where that was done
@@ -2881,6 +2897,10 @@ components:
         More:
           description: older ones were left out
           type: boolean
+        Oldest:
+          description: Oldest is the time of the oldest line of a task that was searched. It is absent with More, and if a node did not tell it.
+          format: date-time
+          type: string
         Problems:
           description: nodes that were not searched, or not completely
           items:
@@ -2902,6 +2922,10 @@ components:
         More:
           description: older ones were left out
           type: boolean
+        Oldest:
+          description: Oldest is the time of the oldest line of a task that was searched. It is absent with More, and if a node did not tell it.
+          format: date-time
+          type: string
         Problems:
           description: nodes that were not searched, or not completely
           items:
@@ -3838,7 +3862,7 @@ components:
           description: 'Allow is the name that lifts the refusal, if it can be lifted: see Risk.'
           type: string
         Code:
-          description: Code names the rule behind such a refusal.
+          description: 'Code names the rule behind such a refusal. "other-data" is no refusal: a person should confirm that rollback.'
           type: string
         Refuses:
           description: Refuses marks the reason for which managers will not apply the plan.
@@ -4549,6 +4573,13 @@ components:
           type: string
         Lock:
           $ref: '#/components/schemas/project.Lock'
+        RefusedActions:
+          description: RefusedActions are those that anybody would be refused now, because the stack is stopped or locked.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Removable:
           description: Removable counts the services, secrets, configs and networks that such a removal would take.
           type: integer
@@ -6639,6 +6670,9 @@ components:
         NewerCopy:
           $ref: '#/components/schemas/volume.NewerCopy'
           description: NewerCopy is set if a recovered cluster has found newer data of this volume under another name.
+        OutOfReach:
+          description: 'OutOfReach: no node that is up has a copy, so nothing can be read from it now.'
+          type: boolean
         Problem:
           type: string
         SpareOf:
@@ -8525,7 +8559,7 @@ paths:
       x-right: read, for the service's stack; users see what is in their stacks
   /skein/logs:
     get:
-      description: Searches the logs of tasks. Times are in RFC 3339.
+      description: Searches the logs of tasks. Times are in RFC 3339. `task` is the full id of one.
       operationId: SearchLogs
       parameters:
         - in: query
@@ -8550,6 +8584,10 @@ paths:
             type: string
         - in: query
           name: stack
+          schema:
+            type: string
+        - in: query
+          name: task
           schema:
             type: string
       responses:
