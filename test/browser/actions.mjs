@@ -49,7 +49,7 @@ async function doubleClick(first, second, outcome) {
 
 export function actionSteps({page, go, see, row, press, answer, finish, fill}) {
   const buttonIn = (name, ...texts) => row(...texts).getByRole('button', {name, exact: true});
-  const heading = page.locator('.heading');
+  const heading = page.locator('.heading').first();
   const posts = [];
   page.on('request', request => request.method() === 'POST' && posts.push(new URL(request.url()).pathname));
 
