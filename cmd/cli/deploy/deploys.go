@@ -26,7 +26,7 @@ var deployTable = output.Table[project.Deploy]{
 // cells are the columns that the list of deploys and a stack's history share.
 func cells(d project.Deploy) []string {
 	took, comment := "", d.Message
-	if !d.Ended.IsZero() {
+	if d.Ended.After(d.Started) { // An update by hand has no time of its end, and gives that of its start.
 		took = printable.Duration(d.Ended.Sub(d.Started))
 	}
 	if d.Cause != nil {

@@ -89,6 +89,10 @@ func describeRemoval(tx store.ReadTx, record *project.Record) {
 		return
 	}
 
+	for i := range record.Variables {
+		record.Variables[i].UsedBy = nil
+	}
+
 	record.RemovedEnv = map[string][]string{}
 	for name, svc := range holdersOfValues(tx, record.Stack).Services {
 		if container := svc.Spec.TaskTemplate.ContainerSpec; container != nil {

@@ -352,6 +352,9 @@ func TestARemovedStackListsTheVariablesOfItsNextDeploy(t *testing.T) {
 				record := c.appRecord()
 				for _, v := range record.Variables {
 					got = append(got, v.Name+"="+v.Value)
+					if len(v.UsedBy) > 0 {
+						c.Errorf("%s is used by %v, which are removed", v.Name, v.UsedBy)
+					}
 					if given := record.Source.Values[v.Name]; given != v.Value {
 						c.Errorf("the next deploy would get %q for %s", given, v.Name)
 					}

@@ -42,7 +42,7 @@ const isLatest = d => /** @type {project.Stack} */ (optional(url`/api/skein/stac
 export const commitLabel = ({ID = '', Subject = '', Dirty}) => [code(plain(ID.slice(0, 7)) + (Dirty ? '-dirty' : '')), ` ${plain(Subject)}`];
 
 /** @param {project.Deploy} d */
-const took = d => d.Ended && duration(Date.parse(d.Ended) - Date.parse(d.Started));
+const took = d => d.Ended && d.Ended !== d.Started && duration(Date.parse(d.Ended) - Date.parse(d.Started));
 
 /**
  * @param {project.Deploy[]} list
@@ -101,7 +101,7 @@ function deploy(d, tab) {
     heading(`Deploy ${d.ID}`, {
       status: h('span', {role: 'status'}, deployBadge(d)),
       about: [
-        link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${deployedBy(d)}`, d.Ended && ` · took ${took(d)}`,
+        link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${deployedBy(d)}`, took(d) && ` · took ${took(d)}`,
         d.Commit && [' · ', commitLabel(d.Commit)], d.Message && ` · ${d.Message}`,
       ],
       // A lock keeps further deploys out, and lets the running one be stopped.
