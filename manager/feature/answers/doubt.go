@@ -104,6 +104,23 @@ func (r *review) answersNoneWell() bool {
 	return r.mayBeDownForClients() && lastFailed.Equal(lastTried) && r.now.Sub(lastTried) < retryClients
 }
 
+// checkSlowness convicts a version that keeps falling behind the old one. No single doubt need do so: test requests wait too long in its
+// backlog, a recall lets it work that off, and it looks recovered until it gets clients again.
+func (r *review) checkSlowness() finding {
+	const longestSlowness = 30 * time.Second
+
+	queue := &r.clients.overload
+	if !queue.isSlower || queue.slowerFor < longestSlowness || !r.canCompare() {
+		return finding{}
+	}
+
+	// It may be waiting for another service of the change, or for a node that has died unnoticed.
+	if r.change.has(Starting) || r.traffic.Silence > reportLag {
+		return finding{}
+	}
+	return faultFound(r.faultOfSlowness())
+}
+
 // checkFullLoad waits for a version that has needed a learned limit, and has recovered while recalled tasks took a part of its load.
 // It has yet to show that it serves as many clients by itself as the site did before.
 func (r *review) checkFullLoad() finding {

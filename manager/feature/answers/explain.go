@@ -77,6 +77,13 @@ func (r *review) faultOfRegression(v Verdict) *Fault {
 	return fault
 }
 
+func (r *review) faultOfSlowness() *Fault {
+	what := "the queue sheds requests because " + r.clients.overload.describeSlowness()
+	fault := r.blame([]string{r.svc.Name}, what, r.ifIntended())
+	fault.Down = r.degraded(what)
+	return fault
+}
+
 func (r *review) faultOfBackends(backends []string, withoutNew, withNew Count, mayBeStarting bool) *Fault {
 	what := fmt.Sprintf("%d of %d requests to %s failed with the new tasks in rotation%s, and %d of %d without them",
 		withNew.Failed, withNew.Requests, r.svc.Name, r.failedPaths(), withoutNew.Failed, withoutNew.Requests)

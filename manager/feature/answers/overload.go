@@ -39,6 +39,10 @@ type overload struct {
 	slowerSince time.Time // its first unplaced request as the slower version; zero: there is none
 	lastHung    time.Time
 
+	// slowerFor adds up the times in which it was slower and shed requests, the last of which was lastSlower.
+	slowerFor  time.Duration
+	lastSlower time.Time
+
 	// cause says why unplaced requests were last counted, at the time lastCounted.
 	cause       string
 	lastCounted time.Time
@@ -63,6 +67,7 @@ func hangTime(traffic route.Traffic) time.Duration {
 
 // judge returns a sample as the checks are to see it.
 func (o *overload) judge(counted Sample, traffic route.Traffic, old, next Version) Sample {
+	sinceLastReading := min(counted.At.Sub(o.now), reportLag)
 	o.now = counted.At
 	o.hasQueue = traffic.Queued > 0
 	o.hangAfter = hangTime(traffic)
@@ -71,6 +76,10 @@ func (o *overload) judge(counted Sample, traffic route.Traffic, old, next Versio
 
 	o.trackHang()
 	o.trackSlowness(old, counted.New)
+	if o.isSlower && o.next.isShedding(o.now) {
+		o.slowerFor += sinceLastReading
+		o.lastSlower = o.now
+	}
 
 	judged := Sample{At: o.now, Old: attemptsOf(counted.Old), New: attemptsOf(counted.New)}
 	if counted.New.Unplaced() == 0 {
@@ -180,7 +189,10 @@ func (o *overload) isOverloaded(version *throughput) bool {
 func (s *Series) FallsBehind() bool {
 	o := &s.overload
 	requestsWait := o.hasQueue || o.next.isShedding(o.now)
-	return requestsWait && (o.isSlower || !o.responds(&o.next))
+
+	// The workers of a slow version finish together, which makes it look faster for a moment.
+	wasJustSlower := o.now.Sub(o.lastSlower) < shortestHang
+	return requestsWait && (o.isSlower || wasJustSlower || !o.responds(&o.next))
 }
 
 // shedsAsErrors reports whether shed requests have counted as errors in the last seconds. The latest requests cannot tell: one page that

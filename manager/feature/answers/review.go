@@ -137,6 +137,9 @@ func (r *review) checkOwnResponses() finding {
 	}
 	awaitsTests := r.askRoutes()
 
+	if found := r.checkSlowness(); found.kind != noObjection {
+		return found
+	}
 	if found := r.checkDoubt(); found.kind != noObjection {
 		return found
 	}

@@ -90,11 +90,32 @@ func learnedReleases() []learnedRelease {
 		{name: "overloaded, slower", layout: routed(), load: 3, next: eightTimesSlower, want: project.RolledBack},
 		{name: "overloaded, a slower canary", layout: routed(canaryAt("50")), load: 3, next: eightTimesSlower, want: project.RolledBack},
 
+		// Pages take so long that test requests time out in the backlog of a slower version.
+		{name: "slow pages, good", layout: routed(replicas(3), stopsFirst), load: 1.6, both: slowPages(1), want: project.Succeeded},
+		{name: "slow pages, twice as slow", layout: routed(replicas(3), stopsFirst), load: 1.6, both: slowPages(2), want: project.Succeeded},
+		{name: "slow pages, slower, stop-first", layout: routed(replicas(3), stopsFirst), load: 1.6, both: slowPages(6), want: project.RolledBack},
+		{name: "slow pages, much slower", layout: routed(replicas(3)), load: 1.6, both: slowPages(8), want: project.RolledBack},
+
 		// The tasks still have their backlog.
 		{name: "collapsed, good", layout: routed(watched), load: 3, since: 20 * time.Second, beginsAt: lateProof, want: project.Succeeded},
 		{name: "collapsed, a worker changes", layout: changesOnlyAWorker, load: 3, since: 20 * time.Second, beginsAt: lateProof, want: project.Succeeded},
 		{name: "draining, good", layout: routed(watched), load: 3, since: 50 * time.Second, beginsAt: lateProof, want: project.Succeeded},
 		{name: "draining, a worker changes", layout: changesOnlyAWorker, load: 6, since: 45 * time.Second, beginsAt: 2 * time.Minute, want: project.Succeeded},
+	}
+}
+
+// slowPages take 800 ms, and some times as long in the new version. The route's own path takes no time.
+func slowPages(factor time.Duration) func(time.Duration, visit) reply {
+	const page = 800 * time.Millisecond
+
+	return func(_ time.Duration, v visit) reply {
+		switch {
+		case v.isTest:
+			return takes(time.Millisecond)(v)
+		case v.image == "v2":
+			return takes(factor * page)(v)
+		}
+		return takes(page)(v)
 	}
 }
 
