@@ -56,7 +56,7 @@ var Suites = []Suite{
 	{Folder: "test/data", Tier: CI, Needs: "postgresql last-release plugins"},
 	{Folder: "test/apps", Tier: CI, Needs: "apps plugins"},
 	{Folder: "test/deploy", Tier: CI, Needs: "plugins"},
-	{Folder: "test/browser", Tier: CI, Needs: "browser"}, // It starves beside the many clusters of the first two.
+	{Folder: "test/browser", Tier: CI, Needs: "browser postgresql"}, // It starves beside the many clusters of the first two.
 	{Folder: "test/manual", Tier: CI, Needs: "postgresql plugins apps python registry", LongNeeds: "balancers replicated uploads standins"},
 	{Folder: "test/anywhere", Tier: CI},
 	{Folder: "test/attack", Tier: CI},
@@ -109,7 +109,6 @@ var Suites = []Suite{
 	{Folder: "test/apps", Test: "TestUploadsBesideADatabase", Tier: Release, Needs: "apps"},
 	{Folder: "test/apps", Test: "TestOldTraefik", Tier: Release, Needs: "traefik"},
 	{Folder: "test/apps", Test: "TestTargetsOutlastTheLeader", Tier: Release, Needs: "apps"},
-	{Folder: "test/browser", Test: "TestPostgreSQL", Tier: CI, Needs: "browser postgresql"},
 	{Folder: "test/browser", Test: "TestViteAppLoadsDuringDeploy", Tier: Release, Needs: "browser apps vite"},
 	{Folder: "test/data", Test: "TestForecast", Tier: Release},
 	{Folder: "test/data", Test: "TestFolderBecomesAVolume", Tier: Release},
