@@ -50,7 +50,13 @@ const contentOf = files => JSON.stringify(files.map(({Name, Text}) => [Name, Tex
  * @param {Draft} draft
  * @param {project.Source} [source]
  */
-const isOvertaken = (draft, source) => Boolean(source) && ![draft.basis, draft.sent, contentOf(draft.files)].includes(contentOf(source.Files));
+function isOvertaken(draft, source) {
+  if (!source || [draft.basis, draft.sent].includes(contentOf(source.Files))) return false;
+
+  // A pasted text is called compose.yaml, whatever name its file had.
+  const withoutNames = (/** @type {project.SourceFile[]} */ files) => contentOf(files.map(file => ({...file, Name: ''})));
+  return withoutNames(draft.files) !== withoutNames(source.Files);
+}
 
 /** @param {project.Source} source */
 const overtakenNote = source => [
