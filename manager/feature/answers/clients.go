@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api/health"
 	"skein/manager/api/route"
+	"skein/runtime/instant"
 )
 
 // This file says what the requests of clients show of the new version by itself.
@@ -32,6 +33,14 @@ func (r *review) servesMost(least uint64) bool {
 // servesClients reports whether clients show that the new version works at this moment.
 func (r *review) servesClients() bool {
 	return len(r.samples().after(r.now.Add(-2*route.ReportBusy))) > 0 && r.servesMost(Enough)
+}
+
+// oldServesMost reports whether the old version has served most of its clients lately. Responses from before the new one went live may be
+// older than an outage, and do not count.
+func (r *review) oldServesMost() bool {
+	from := instant.Latest(r.liveSince.Add(reportLag), r.now.Add(-retryClients))
+	old := r.clients.Samples.after(from).sum().Old
+	return Good(old) >= Enough && 2*Good(old) > old.Requests
 }
 
 // failsMoreThanUsual reports whether it is worth asking the old version.

@@ -43,6 +43,7 @@ type watch struct {
 	clearedAt    time.Time // the end of the last doubt
 	sharedErrors Count     // of the new version, when the old one did no better
 	hadErrors    bool      // clients met more than usual
+	oldHasServed bool      // most of its clients, at some time beside the new version
 
 	earlierFailures []route.Failure // those that proxies had named before the first look
 
@@ -131,6 +132,7 @@ func (r *review) checkOwnResponses() finding {
 		r.readySince = r.now
 	}
 
+	r.oldHasServed = r.oldHasServed || r.oldServesMost()
 	r.hadErrors = r.hadErrors || r.failsMoreThanUsual()
 	if r.doubt == nil && r.looksWorse() {
 		r.doubt = &doubt{since: r.now}
@@ -187,13 +189,13 @@ func (r *review) canCompare() bool {
 }
 
 // wasDown reports whether the change found the service down. Counts are some seconds old, so an outage that had only just begun shows
-// in some errors, and in test requests that all failed.
+// in some errors, and in test requests that all failed. So does a moment of overload, after which the old version goes on serving.
 func (r *review) wasDown() bool {
 	if r.before.Down {
 		return true
 	}
 	testable, _ := r.site.source.targets(r.tx, r.svc.Id)
-	return r.before.hasManyErrors() && len(testable) > 0 && len(r.routes) == 0
+	return r.before.hasManyErrors() && len(testable) > 0 && len(r.routes) == 0 && !r.oldHasServed
 }
 
 // keepsCollapsedTasks reports whether the service had collapsed under its load, and still runs the same tasks, as when a deploy only adds

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -95,6 +96,8 @@ func learnedReleases() []learnedRelease {
 		{name: "slow pages, twice as slow", layout: routed(replicas(3), stopsFirst), load: 1.6, both: slowPages(2), want: project.Succeeded},
 		{name: "slow pages, slower, stop-first", layout: routed(replicas(3), stopsFirst), load: 1.6, both: slowPages(6), want: project.RolledBack},
 		{name: "slow pages, much slower", layout: routed(replicas(3)), load: 1.6, both: slowPages(8), want: project.RolledBack},
+		{name: "slow pages, good after a dip", layout: routed(replicas(3), stopsFirst), load: 1.6, both: afterADip(slowPages(1)), want: project.Succeeded},
+		{name: "slow pages, slower after a dip", layout: routed(replicas(3), stopsFirst), load: 1.6, both: afterADip(slowPages(6)), want: project.RolledBack},
 
 		// The tasks still have their backlog.
 		{name: "collapsed, good", layout: routed(watched), load: 3, since: 20 * time.Second, beginsAt: lateProof, want: project.Succeeded},
@@ -116,6 +119,18 @@ func slowPages(factor time.Duration) func(time.Duration, visit) reply {
 			return takes(factor * page)(v)
 		}
 		return takes(page)(v)
+	}
+}
+
+// afterADip fails many clients just before the change, and the old version's test requests. The site is never down.
+func afterADip(usual func(time.Duration, visit) reply) func(time.Duration, visit) reply {
+	return func(sinceDeploy time.Duration, v visit) reply {
+		got := usual(sinceDeploy, v)
+		isInDip := sinceDeploy > -20*time.Second && sinceDeploy < 0 && v.chance < 0.85
+		if v.image == "v1" && (isInDip || v.isTest) {
+			got.status = http.StatusGatewayTimeout
+		}
+		return got
 	}
 }
 
