@@ -26,8 +26,11 @@ func (r *review) recent() route.Counters { return r.samples().latest(Enough).sum
 
 // servesMost reports whether the new version has served most of its latest requests, and at least a number of them.
 func (r *review) servesMost(least uint64) bool {
-	recent := r.clients.Samples.latest(Enough).sum().New
-	return Good(recent) >= least && 2*Good(recent) > recent.Requests
+	return areMostlyGood(r.clients.Samples.latest(Enough).sum().New, least)
+}
+
+func areMostlyGood(c route.Counters, least uint64) bool {
+	return Good(c) >= least && 2*Good(c) > c.Requests
 }
 
 // servesClients reports whether clients show that the new version works at this moment.
@@ -39,8 +42,7 @@ func (r *review) servesClients() bool {
 // older than an outage, and do not count.
 func (r *review) oldServesMost() bool {
 	from := instant.Latest(r.liveSince.Add(reportLag), r.now.Add(-retryClients))
-	old := r.clients.Samples.after(from).sum().Old
-	return Good(old) >= Enough && 2*Good(old) > old.Requests
+	return areMostlyGood(r.clients.Samples.after(from).sum().Old, Enough)
 }
 
 // failsMoreThanUsual reports whether it is worth asking the old version.
