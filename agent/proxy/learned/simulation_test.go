@@ -126,6 +126,10 @@ func TestCollapsedSiteServesAgain(t *testing.T) {
 		{name: "three nodes", scenario: threefold.throughNodes(3), capacity: 8, want: 0.8, isInSample: true},
 		{name: "the benchmark's page", scenario: benchmark(inTrouble(0.5, 3)), capacity: 1, want: 0.9},
 		{name: "the benchmark's page, ten times", scenario: benchmark(inTrouble(0.5, 10)), capacity: 1, want: 0.9},
+		{
+			name: "two workers and pages of 1.5 s", capacity: 2 / 1.5, want: 0.9,
+			scenario: scenario{tasks: 1, workers: 2, page: page{html: works(1.5, 0)}, rate: inTrouble(0.7, 4)},
+		},
 		{name: "no visitors before", scenario: pool(mixedPage, inTrouble(0, 24)), capacity: 8, want: 0.9},
 		{name: "a deploy meanwhile", scenario: threefold.with(deployAt(troubleBegins + 50)), capacity: 8, want: 0.9},
 		{name: "a stall meanwhile", scenario: threefold.with(stallAt(troubleBegins+100, 10)), capacity: 8, want: 0.9},
@@ -272,6 +276,54 @@ func TestEachVersionServesItsCapacity(t *testing.T) {
 				t.Logf("seed %d: the old version serves %.2f of its capacity, and the canary %.2f", seed, old, canary)
 				if old < 0.9 || canary < 0.8 {
 					t.Error("want at least 0.9 and 0.8")
+				}
+			}
+		})
+	}
+}
+
+// rolledBackAt replaces a task every 15 s by one that is so many times slower, and later every 5 s by a sound one.
+func rolledBackAt(at, slowness float64) func(*world) {
+	return func(w *world) {
+		for i, old := range w.tasks {
+			var slow *task
+			w.after(troubleBegins+50+15*float64(i), func() {
+				old.isReady = false
+				slow = w.addTask(4)
+				slow.side = OnTrial
+				slow.slowness = steady(slowness)
+			})
+
+			w.after(at+5*float64(i), func() {
+				slow.isReady = false
+				w.addTask(4)
+			})
+		}
+	}
+}
+
+func TestSiteServesAgainAfterARollback(t *testing.T) {
+	const capacity = 15
+	site := scenario{tasks: 3, workers: 4, page: page{html: works(0.8, 0)}, rate: between(troubleBegins, caseEnds, 3, 32)}
+
+	tests := []struct {
+		name         string
+		slowness, at float64
+	}{
+		{name: "just after the last replica", slowness: 6, at: 145},
+		{name: "before the old version's places are forgotten", slowness: 6, at: 160},
+		{name: "after that", slowness: 6, at: 190},
+		{name: "a release that is only three times slower", slowness: 3, at: 190},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			for _, seed := range seeds() {
+				w := site.with(rolledBackAt(test.at, test.slowness)).play(seed, true)
+
+				share := w.servedBetween("pages", test.at+10, test.at+70) / 60 / capacity
+				t.Logf("seed %d: %.2f of the capacity in the minute after the rollback", seed, share)
+				if share < 0.85 {
+					t.Errorf("seed %d: want at least 0.85", seed)
 				}
 			}
 		})

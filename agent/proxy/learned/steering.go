@@ -10,6 +10,10 @@ const (
 	shortestQueue = time.Second
 	// maxStep is the largest factor by which one round changes the places.
 	maxStep = 2.0
+	// Once the places have been too many, they grow by at most carefulStep for carefulRounds rounds. The first pages of a new task meet
+	// idle workers. Without this, each task of a rollout would double the places of all, and the site would collapse again.
+	carefulStep   = 1.25
+	carefulRounds = 3
 	// floorRounds late rounds in a row with a single place show that the app itself is slow. One such round may only show the queue
 	// that other nodes have made. Nodes that took it for normal would raise each other's targets, until the site collapsed again.
 	floorRounds = 3
@@ -27,11 +31,13 @@ type steering struct {
 	round     sample // of the requests that were sent since the places last changed
 	isDrained bool   // a request with a place was served, so the app has worked off the backlog of its collapse
 
+	carefulRounds int // what is left of them
+
 	lateRounds       int           // in a row, with a single place
 	fastestLateRound time.Duration // of those
 
 	unconfirmedRounds int    // what is left of confirmingRounds; 0: the places are this side's own
-	latest            sample // of all pages, while they are not
+	latest            sample // of all pages, whenever they were sent
 
 	lastWaited time.Time
 	lastPage   time.Time // zero: there was none
@@ -49,6 +55,7 @@ func (s *steering) follow(now time.Time, other *steering) {
 	s.places = other.places
 	s.unqueued = other.unqueued
 	s.isDrained = other.isDrained
+	s.carefulRounds = other.carefulRounds
 	s.round = sample{began: now}
 	s.lateRounds = 0
 
@@ -56,16 +63,24 @@ func (s *steering) follow(now time.Time, other *steering) {
 	s.latest = sample{began: now}
 }
 
-// isSwamped reports whether the places that were taken over are far too many. A version that is eight times slower gets new requests
-// faster than it serves them, since places are freed after LongestPlace. Rounds wait behind that backlog, and would never catch up.
+// isSwamped reports whether the places are far too many. A version that is eight times slower gets new requests faster than it serves
+// them, since places are freed after LongestPlace. Rounds wait behind that backlog, and would never catch up.
 func (s *steering) isSwamped(now time.Time, took time.Duration) bool {
-	if s.unconfirmedRounds == 0 || !s.latest.add(now, took) {
+	areOwn := s.unconfirmedRounds == 0
+	isAtFloor := !s.isDrained || s.places < 2
+	if areOwn && isAtFloor || !s.latest.add(now, took) {
 		return false
 	}
 
 	fastest := s.latest.fastest
 	s.latest = sample{began: now}
-	return fastest > max(LongestPlace, 2*s.target())
+
+	// A side's own places swing, and rounds mend a short swing at less cost than a new start.
+	longest := LongestPlace
+	if areOwn {
+		longest *= 2
+	}
+	return fastest > max(longest, 2*s.target())
 }
 
 // target is the wanted time of the fastest page.
@@ -122,9 +137,20 @@ func (s *steering) endRound(round sample) (isSlowByItself bool) {
 
 	// Places that nobody needs would grow without end, and be no limit at the next spike.
 	if factor < 1 || hadQueue {
-		s.places = max(1, s.places*factor)
+		s.step(factor)
 	}
 	return false
+}
+
+func (s *steering) step(factor float64) {
+	switch {
+	case factor < 1 && s.places >= 2:
+		s.carefulRounds = carefulRounds
+	case factor > carefulStep && s.carefulRounds > 0:
+		s.carefulRounds--
+		factor = carefulStep
+	}
+	s.places = max(1, s.places*factor)
 }
 
 // addLateRound reports whether there have been floorRounds of them, and then counts anew.
