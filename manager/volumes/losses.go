@@ -54,6 +54,7 @@ func (c *Catalog) Losses(before Footprint, svc *store.Service, image NextImage) 
 		case !isMounted && w.isOfImage && image.Volumes != nil:
 			losses = append(losses, Loss{Written: w, Kind: Replaced, Next: "another place, since the new image does not have that volume"})
 		case !isMounted && before.keepsSecondMount(w, areas):
+		case !isMounted && KeepsUnnamed(svc.Spec) && before.followsImage(w, areas, image):
 		case !isMounted:
 			losses = append(losses, Loss{Written: w, Kind: Unmounted, Next: "the container, which the next task does not keep"})
 		case next.name == w.name:
@@ -97,6 +98,19 @@ func (f Footprint) keepsSecondMount(w Written, next []area) bool {
 		isSecond := a.location == w.location && a.target != w.target && !a.storage.ReadOnly
 		wasThere := func(former area) bool { return former.target == a.target && former.location == a.location }
 		if isSecond && slices.ContainsFunc(f.areas, wasThere) {
+			return true
+		}
+	}
+	return false
+}
+
+// followsImage reports whether the data is mounted at a path that the new image is the first to declare as a volume. The app has moved
+// its folder then, and a typo would not hit that path. Had the deployed image declared it, the service would have an anonymous volume there.
+func (f Footprint) followsImage(w Written, next []area, image NextImage) bool {
+	for _, a := range next {
+		hasData := a.location == w.location && !a.storage.ReadOnly
+		wasThere := func(former area) bool { return former.target == a.target }
+		if hasData && slices.Contains(image.Volumes, a.target) && !slices.ContainsFunc(f.areas, wasThere) {
 			return true
 		}
 	}

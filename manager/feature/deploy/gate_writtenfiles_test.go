@@ -84,6 +84,41 @@ func TestWhichEditsLeaveWrittenFilesBehind(t *testing.T) {
 	}
 }
 
+func TestAMountFollowsItsImage(t *testing.T) {
+	const former, moved = "/app/public/files", "/app/private/files"
+
+	for _, test := range []struct {
+		name, mount          string
+		deployedHas, nextHas []string
+		want                 string
+	}{
+		{name: "the image has moved its volume", mount: "up:" + moved, deployedHas: []string{former}, nextHas: []string{moved}},
+		{name: "the image declares its first", mount: "up:" + moved, nextHas: []string{moved}},
+		{name: "a typo in the new path", mount: "up:/app/private/file", deployedHas: []string{former}, nextHas: []string{moved}, want: "up"},
+		{name: "the image keeps the former path too", mount: "up:" + moved, nextHas: []string{former, moved}, want: "up"},
+		{name: "the path was a volume all along", mount: "up:/unwritten", deployedHas: []string{"/unwritten"}, nextHas: []string{"/unwritten"}, want: "up"},
+		{name: "another volume at the new path", mount: "new:" + moved, nextHas: []string{moved}, want: "up"},
+		{name: "a read-only mount", mount: "up:" + moved + ":ro", nextHas: []string{moved}, want: "up"},
+		{name: "the image declares none", mount: "up:" + moved, nextHas: []string{}, want: "up"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(shop(app("web", "v1", storedIn("up:"+former))), project.Succeeded)
+				c.claimAll(test.deployedHas...)
+
+				got := c.namesRefused(planRequest{
+					file:   shop(app("web", "v2", storedIn(test.mount))),
+					review: project.Review{ImageVolumes: map[string][]string{"shop_web": test.nextHas}},
+					disks:  nodeDisks{"up": "added"},
+				})
+				if got != test.want {
+					t.Errorf("at stake: %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
+}
+
 // postgresImage is what the official image of a version declares.
 type postgresImage struct{ volume, directory string }
 
