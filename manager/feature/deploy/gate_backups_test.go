@@ -56,3 +56,28 @@ func TestWhichBackupSettingsAreRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestUncoveredDataIsRefusedWhoeverDeploys(t *testing.T) {
+	for _, test := range []struct {
+		name     string
+		settings map[string]string
+		want     string
+	}{
+		{name: "an admin repeats the settings", settings: backedUp("t", "7").file.Backup, want: "nas"},
+		{name: "a deployer's arrive empty", settings: map[string]string{}, want: "nas"},
+		{name: "the file has none"},
+		{name: "the file ends them", settings: map[string]string{"enabled": "off"}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(backedUp("t", "7").file, project.Succeeded)
+
+				next := backedUp("t", "7", storedIn("nas:/up:nfs=/x"))
+				next.file.Backup = test.settings
+				if got := c.namesRefused(next); got != test.want {
+					t.Errorf("at stake: %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
+}

@@ -72,12 +72,16 @@ func (p *planner) planStackBackups(tx store.ReadTx) ([]*api.Change, error) {
 			`or end them with "x-skein: {backup: off}"`, p.Stack)
 	}
 	if len(p.Backup) == 0 {
+		// A deployer's settings arrive empty if they are the stored ones.
+		p.facts.HasBackups = p.Backup != nil && have != nil
 		return nil, nil
 	}
 	want, err := backup.Settings(p.Backup).ForStack()
 	if err != nil {
 		return nil, errkind.Invalid("x-skein.backup: %v", err)
 	}
+	p.facts.HasBackups = !want.IsOff()
+
 	shown := project.Change{Kind: KindBackups, Name: p.Stack, Action: project.Update}
 	write := backups.StackDefaults.Put(p.Stack, want)
 	switch {

@@ -14,7 +14,7 @@ import (
 
 // uncoveredDataRisks finds new data that the "backup" at the top of the file seems to cover, and cannot.
 func (c *Change) uncoveredDataRisks() (risks []project.Risk) {
-	if len(c.Project.Backup) == 0 || backup.Settings(c.Project.Backup).IsOff() {
+	if !c.HasBackups {
 		return nil
 	}
 

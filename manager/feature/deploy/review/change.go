@@ -50,7 +50,9 @@ type Facts struct {
 	CouldFailOver []string
 	// ServesRoutes says that a task with a route ran before this deploy.
 	ServesRoutes bool
-	// BeginsBackups says that the file has "backup" at its top, and the stack had no such setting.
+	// HasBackups says that the file has "backup" at its top, and not "off".
+	HasBackups bool
+	// BeginsBackups says that the stack had no such setting.
 	BeginsBackups bool
 	// OfProject has the paths of the nodes that the files bind by a relative path.
 	OfProject map[string]bool
