@@ -5,6 +5,7 @@ package stack
 import (
 	"context"
 	"fmt"
+	"io"
 	"path"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/runtime/packed"
 )
 
 // findBoundCredentials fills in the credentials of each bound folder of the project.
@@ -35,7 +37,28 @@ func (s *Stack) findBoundCredentials(ctx context.Context) {
 			bound.credentials = nil
 			bound.unjudged = nil
 		}
+
+		if len(bound.credentials) > 0 && s.isDeployedAsItIs(ctx, source) {
+			bound.credentials = nil
+		}
 	}
+}
+
+// isDeployedAsItIs reports whether the tasks have a large folder as an image that has its credential files too. To take those out would
+// restart the tasks in a deploy that changes nothing. No spec says which files an image has, so the folder is hashed with them.
+func (s *Stack) isDeployedAsItIs(ctx context.Context, source string) bool {
+	deployed := s.deployedImages(source)
+	if len(deployed) == 0 {
+		return false
+	}
+
+	// The upload reports what cannot be read.
+	files, err := listFiles(source, s.skipClutter(source))
+	if err != nil {
+		return false
+	}
+	layer, err := packedPath{listing: files, inProject: s.projectPath(source)}.write(ctx, io.Discard)
+	return err == nil && slices.Equal(deployed, []string{packed.ImageOf(s.Name, layer).Name()})
 }
 
 // skipCredentials leaves out the credential files of a bound folder.

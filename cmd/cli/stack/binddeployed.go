@@ -105,6 +105,19 @@ func (s *Stack) hasUploadedFolder(source string) bool {
 	return false
 }
 
+// deployedImages returns the images that deployed services have in the place of a large bind, each once.
+func (s *Stack) deployedImages(source string) (images []string) {
+	for _, use := range s.bound[source].uses {
+		deployed := s.before[s.Name+"_"+use.service]
+		for _, m := range orZero(deployed.Spec.TaskTemplate.ContainerSpec).Mounts {
+			if path.Clean(m.Target) == use.target && packed.PathOf(m) != "" && !slices.Contains(images, m.Source) {
+				images = append(images, m.Source)
+			}
+		}
+	}
+	return images
+}
+
 // hasPackedPaths reports whether a service mounts files of the project as an image.
 func hasPackedPaths(services map[string]swarm.Service) bool {
 	for _, service := range services {

@@ -5,7 +5,6 @@ package stack
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 
 	"skein/manager/api/project"
@@ -64,13 +63,5 @@ func (s *Stack) replacesPackedPath(source string) bool {
 		}
 	}
 
-	for _, use := range s.bound[source].uses {
-		deployed := s.before[s.Name+"_"+use.service]
-		for _, m := range orZero(deployed.Spec.TaskTemplate.ContainerSpec).Mounts {
-			if path.Clean(m.Target) == use.target && packed.PathOf(m) != "" && m.Source != image {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.deployedImages(source), func(deployed string) bool { return deployed != image })
 }

@@ -5,14 +5,17 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"io"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/backup"
 	"skein/manager/api/project"
+	"skein/runtime/packed"
 )
 
 // readForDeploy reads a Compose file of the project shop, whose other stack reads config/staging.env.
@@ -119,6 +122,42 @@ func TestABoundFolderLeavesOutCredentials(t *testing.T) {
 			}
 			if strings.Join(uploaded, " ") != test.want || (len(s.notices) > 0) != test.isNoted {
 				t.Errorf("uploads %q with the notices %v; want %q, noted: %v", uploaded, s.notices, test.want, test.isNoted)
+			}
+		})
+	}
+}
+
+func TestALargeFolderKeepsItsCredentialsUntilItChanges(t *testing.T) {
+	tests := []struct {
+		name            string
+		deployedWithout string
+		edit            map[string]string
+		isLeftOut       bool
+	}{
+		{name: "the tasks have the file"},
+		{name: "the tasks lack it", deployedWithout: ".env", isLeftOut: true},
+		{name: "the folder has changed", edit: map[string]string{"site/more": "a"}, isLeftOut: true},
+		{name: "the file has changed", edit: map[string]string{"site/.env": "A=c"}, isLeftOut: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			writeTree(t, map[string]string{"site/photo": tooLarge, "site/.env": "A=b"})
+			files := must(listFiles("site", func(name string) bool { return name == test.deployedWithout }))
+			layer := must(packedPath{listing: files, inProject: "./site"}.write(t.Context(), io.Discard))
+			container := &swarm.ContainerSpec{Mounts: []mount.Mount{packed.ImageOf("shop", layer).Mount("./site", "/s")}}
+
+			for name, content := range test.edit {
+				if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			s := readForDeploy(t, "services: {web: {image: a, volumes: [./site:/s:ro]}}")
+			s.before = map[string]swarm.Service{"shop_web": {Spec: swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: container}}}}
+			s.findBoundCredentials(t.Context())
+
+			if isLeftOut := s.skipCredentials(s.readBinds()[0].Source)(".env"); isLeftOut != test.isLeftOut {
+				t.Errorf("left out: %v, want %v", isLeftOut, test.isLeftOut)
 			}
 		})
 	}
