@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/lineage"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -59,7 +60,7 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 	advice := r.ifIntended()
 	if seen.mayBeStarting {
 		advice = ifSlowToStart
-		if seen.oldServes {
+		if seen.oldServes && orchestrator.StartsFirst(r.tx, r.svc) {
 			advice += ". If it waits for a lock that the old task holds, set update_config to order: stop-first"
 		}
 		advice += ". " + r.ifIntended()
@@ -165,12 +166,21 @@ func (r *review) cause(service, message string) project.Cause {
 
 func (r *review) describeOutage() string {
 	var failures []string
+	var hasTimedOut bool
 	for _, name := range r.failingRoutes() {
-		failures = append(failures, describeTest(name, r.routes[name].next.answer))
+		answer := r.routes[name].next.answer
+		failures = append(failures, describeTest(name, answer))
+		hasTimedOut = hasTimedOut || answer.Status == 0
+	}
+
+	// A test request may only have waited behind the clients' requests for a slow page.
+	if paths := r.failedPaths(); hasTimedOut && paths != "" {
+		failures = append(failures, "and requests of clients fail too"+paths)
 	}
 	if len(failures) > 0 {
 		return strings.Join(failures, ", ")
 	}
+
 	recent := r.recent()
 	if refused := Refused(recent); 2*refused > recent.Requests {
 		return fmt.Sprintf("%d of the last %d requests to %s were refused, most with %s",
