@@ -18,16 +18,12 @@ var chosenConfig = map[string]string{"FailureAction": "pause", "MaxFailureRatio"
 // foldChosenOrders returns the changes with shorter summaries. The plan itself stays whole, for --format.
 func (r *run) foldChosenOrders(changes []project.Change) (folded []project.Change) {
 	for _, c := range changes {
-		var hasUpdateConfig, hasRollbackConfig, hasFailureAction bool
+		var hasUpdateConfig, hasRollbackConfig bool
 		if r.deployment != nil { // A rollback reads no files.
 			hasUpdateConfig, hasRollbackConfig = r.deployment.WrittenConfigs(c.Name)
-			hasFailureAction = r.deployment.WritesFailureAction(c.Name)
 		}
 
 		c.Summary = foldChosenOrder(c, hasUpdateConfig, hasRollbackConfig)
-		if !hasFailureAction {
-			c.Summary = withoutDefaultPause(c)
-		}
 		folded = append(folded, c)
 	}
 	return folded
@@ -52,20 +48,6 @@ func foldChosenOrder(c project.Change, hasUpdateConfig, hasRollbackConfig bool) 
 		summary = append(withoutFacts(summary, "UpdateConfig."), "updates now stop the old task first")
 	}
 	return summary
-}
-
-// withoutDefaultPause returns the summary of a service whose files have no failure_action. Its spec says "pause" as soon as it has any
-// update_config, as Docker's would, yet a failed update is rolled back.
-func withoutDefaultPause(c project.Change) []string {
-	const path = "UpdateConfig.FailureAction"
-
-	for _, f := range c.Fields {
-		comesOrGoes := f.Old == "" && f.New == "pause" || f.Old == "pause" && f.New == ""
-		if f.Path == path && comesOrGoes {
-			return withoutFacts(c.Summary, path)
-		}
-	}
-	return c.Summary
 }
 
 // chosenConfigChange reports whether the fields under a prefix go from nothing to exactly chosenConfig, or back.

@@ -51,27 +51,3 @@ func TestFoldChosenOrder(t *testing.T) {
 		})
 	}
 }
-
-func TestWithoutDefaultPause(t *testing.T) {
-	for _, test := range []struct {
-		name, old, next string
-		isShown         bool
-	}{
-		{name: "a first update_config", next: "pause"},
-		{name: "the last update_config goes", old: "pause"},
-		{name: "continue is removed from the file", old: "continue", next: "pause", isShown: true},
-		{name: "continue goes with its update_config", old: "continue", isShown: true},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			change := project.Change{
-				Fields:  []project.Field{{Path: "UpdateConfig.FailureAction", Old: test.old, New: test.next}, {Path: "UpdateConfig.Monitor", New: "2s"}},
-				Summary: []string{"update_config.failure_action", "update_config.monitor"},
-			}
-
-			got := withoutDefaultPause(change)
-			if slices.Contains(got, "update_config.failure_action") != test.isShown || !slices.Contains(got, "update_config.monitor") {
-				t.Errorf("got %q", got)
-			}
-		})
-	}
-}

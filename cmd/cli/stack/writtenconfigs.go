@@ -21,13 +21,3 @@ func (d *Deployment) WrittenConfigs(service string) (update, rollback bool) {
 	}
 	return false, false
 }
-
-// WritesFailureAction reports whether the files give a service, named as in the cluster, an update_config.failure_action.
-func (d *Deployment) WritesFailureAction(service string) bool {
-	for _, spec := range d.stack.Services {
-		if spec.Name == service && spec.UpdateConfig != nil {
-			return spec.UpdateConfig.FailureAction != ""
-		}
-	}
-	return false
-}

@@ -58,8 +58,10 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	var a, b ledger.Revision
 	var hidden *redact.Values
 	var files map[string]plan.File
+	var history []*ledger.Record
 	err := s.Store.View(func(tx store.ReadTx) {
 		files = plan.StoredFiles(tx, r.Ref)
+		history = ledger.History(tx, r.Ref)
 		hidden = appvars.ConfidentialInSpecs(tx, r.Ref, nil, nil)
 		appvars.AddPublic(tx, r.Ref, hidden)
 		st := ledger.Stacks.Get(tx, r.Ref).Value
@@ -82,7 +84,13 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	}
 	changes := ledger.Compare(a, b)
 	plan.Summarize(changes, a, b, files, plan.ValuesToHide(r, hidden))
+	plan.SummarizeFailureActions(changes, plan.Version{Revision: a, History: upTo(history, from)}, plan.Version{Revision: b, History: upTo(history, to)})
 	return changes, cmp.Or(errFrom, errTo)
+}
+
+// upTo returns the deploys of a history that are no later than a revision.
+func upTo(history []*ledger.Record, revision uint64) []*ledger.Record {
+	return slices.DeleteFunc(slices.Clone(history), func(rec *ledger.Record) bool { return rec.Revision > revision })
 }
 
 func (s *server) rollBack(ctx context.Context, r feature.Request, body project.Rollback) (_ any, err error) {

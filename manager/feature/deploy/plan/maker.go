@@ -76,6 +76,10 @@ func (m *Maker) Show(ctx context.Context, r feature.Request, req *Request) (proj
 	files := p.files()
 	p.view(func(tx store.ReadTx) {
 		Summarize(p.plan.Changes, p.before, p.target, files, ValuesToHide(r, req.confidentialInSpecs(tx)))
+
+		history := ledger.History(tx, p.Stack)
+		planned := append([]*ledger.Record{p.rec}, history...)
+		SummarizeFailureActions(p.plan.Changes, Version{Revision: p.before, History: history}, Version{Revision: p.target, History: planned})
 	})
 	return p.plan, nil
 }
