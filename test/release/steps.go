@@ -296,6 +296,14 @@ func clusterSteps(o options) []step {
 		isSeeded: true,
 	}
 
+	// So does this. It fills both processors, and the requests of a starved visitor fall as if the new version failed them.
+	verdicts := step{
+		name:     "verdicts",
+		about:    "gunicorn, routed and behind nginx: 20 bad deploys of each layout are rolled back, and none of 100 good ones",
+		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestVerdictsOnAnswers$' -bad 20 -good 100 -stacks 5 -error-span 5s",
+		evidence: goTests("TestVerdictsOnAnswers"),
+	}
+
 	rolling := upgradeStep("upgrade", "a cluster of the last release is upgraded under traffic, and goes back", "TestUpgrade")
 	rolling.testsEveryBinary = true
 	steps := []step{rolling}
@@ -308,11 +316,6 @@ func clusterSteps(o options) []step {
 		name:    "downgrade",
 		about:   "the last release takes its cluster back after a crash of this one",
 		command: ". test/setup " + lastRelease() + `; go run ./test/soak chaos back -name relb -binary "$SKEIN_TEST_BINARY" ` + formerBinary(lastRelease()),
-	}, step{
-		name:     "verdicts",
-		about:    "gunicorn, routed and behind nginx: 20 bad deploys of each layout are rolled back, and none of 100 good ones",
-		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestVerdictsOnAnswers$' -bad 20 -good 100 -stacks 5 -error-span 5s",
-		evidence: goTests("TestVerdictsOnAnswers"),
 	}, step{
 		name:     "generated-releases",
 		about:    "every generated release has its recorded verdict; from the source",
@@ -339,7 +342,7 @@ func clusterSteps(o options) []step {
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestZeroDowntime$' -all-scenarios",
 		evidence: goTests("TestZeroDowntime"),
 	})
-	return append([]step{chaos, power}, inLane(laneClusters, steps)...)
+	return append([]step{chaos, power, verdicts}, inLane(laneClusters, steps)...)
 }
 
 // packagingInputs decide what a machine gets beside the binary. The .deb's own checksum will not do: it changes with each page of the manual.
