@@ -50,10 +50,14 @@ var (
 	terminalCode = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
 )
 
+const eraseLine = "\x1b[2K"
+
 func atStart(pattern string) *regexp.Regexp { return regexp.MustCompile(`^(?:` + pattern + `)`) }
 
 // Check fails unless the printed text has each shown line, in the same order.
 func Check(shown, printed string) error {
+	// Docker's progress display moves the cursor, and writes over a line that it has erased.
+	printed = strings.ReplaceAll(printed, eraseLine, "\n")
 	remaining := strings.FieldsFunc(terminalCode.ReplaceAllString(printed, ""), func(c rune) bool { return c == '\n' || c == '\r' })
 	compared := 0
 	for line := range strings.Lines(shown) {

@@ -26,6 +26,7 @@ func TestCheck(t *testing.T) {
 		{"a version from a clone", "n1 Ready 0.9.0", "n1 Ready 0.9.0-dev.20261230011333", true},
 		{"a task whose ID begins with digits", "web.2.13g6kq0x7z runs", "web.1.kq0x7zg6ab runs", true},
 		{"a long word is no ID", "deploy succeeded", "deploy cancelled", false},
+		{"a line that replaces an erased one", "converged", "waiting \x1b[1B\x1b[1A\x1b[2Kconverged \x1b[1B", true},
 		{"a terminal's codes", "✔ ready (yes)", "waiting\r\x1b[2K\x1b[32m✔\x1b[0m ready (yes)\r\n", true},
 	} {
 		err := Check(c.shown, c.printed)
