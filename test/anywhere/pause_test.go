@@ -133,6 +133,9 @@ func (r *rig) whileUsingDatabase(node int, f func()) {
 	}))
 	defer kept.Close()
 
+	// The app gives a new connection 10 s for its first request, which a pause would use up.
+	r.must(askOn(kept))
+
 	byRoute := func() error {
 		_, err := get(ns, ":80/", lab.Patience)
 		return err
