@@ -126,7 +126,7 @@ func steps() []step {
 		{"streams", "WebSockets, downloads and queue workers through scaling and deploys, beside -old and HAProxy", ownClusters, (*bench).streams},
 		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},
 		{"status-cost", "the CPU of status and of status APP with 50 stacks, beside -old", ownClusters, (*bench).statusCost},
-		{"safe-deploys", "the gate, remembered files, promotions, credential files and large binds at two sizes, beside -old", ownClusters, (*bench).safeDeploys},
+		{"safe-deploys", "the gate, variables, credentials, promotions, large binds, volumes and log search at two sizes, beside -old", ownClusters, (*bench).safeDeploys},
 		{"round-trips", "sequential round trips of everyday commands over TCP, beside -old and docker", ownClusters, (*bench).roundTrips},
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed, beside -old", ownClusters, (*bench).builds},
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},

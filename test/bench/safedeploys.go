@@ -64,7 +64,7 @@ type safeTrial struct {
 	err     error
 }
 
-// safeDeploys gives each size and build a cluster of one node. The old build has only the cases that 0.15.0 has too.
+// safeDeploys gives each size and build a cluster of one node. The old build has only the cases that 0.16.0 has too.
 func (b *bench) safeDeploys(ctx context.Context) error {
 	results := &safeResults{costs: map[safeKey]safeCost{}}
 	for round, scale := range safeScales {
@@ -81,7 +81,8 @@ func (b *bench) safeDeploys(ctx context.Context) error {
 }
 
 func (r *safeResults) print() {
-	fmt.Println("  usual: 1,000 files to build, 50 variables, 2 promoted services, 500 bound files of 20 MB, 10 gated services beside 3 stacks")
+	fmt.Println("  usual: 1,000 files to build, 50 variables, 2 promoted services, 500 bound files of 20 MB, 10 gated services beside 3 stacks,")
+	fmt.Println("  10 credentials in each of 3 stacks, 1,000 files in a checkout and in a volume, 20,000 lines of log")
 	fmt.Printf("  %-44s %-26s %-26s %s\n", "ms: elapsed, CPU of client, CPU of daemon", "    usual", "    ten times", "CPU, ten times over usual")
 	for _, name := range r.names {
 		for v, label := range []string{thisBuild: name, oldBuild: "… with " + oldBuild.String()} {
@@ -112,9 +113,13 @@ func (t *safeTrial) run(ctx context.Context) error {
 
 	t.credentialFiles(ctx)
 	t.rememberedFiles(ctx)
+	t.promotion(ctx)
+	t.boundFolder(ctx)
 	if t.build == thisBuild {
-		t.promotion(ctx)
-		t.boundFolder(ctx)
+		t.credentials(ctx)
+		t.followingVolume(ctx)
+		t.writtenFiles(ctx)
+		t.logSearch(ctx)
 	}
 	t.gate(ctx) // Its tasks would add to the costs of the others.
 	return t.err
@@ -136,9 +141,6 @@ func (t *safeTrial) credentialFiles(ctx context.Context) {
 	}
 	t.measure("build: no credential file, unchanged", safeRounds, t.command(ctx, "deploy"))
 	t.measure("build: no credential file", 1, afterEdit(""))
-	if t.build == oldBuild {
-		return
-	}
 
 	t.write(".env", "PASSWORD="+rand.Text())
 	t.write(".dockerignore", ".env")
@@ -169,9 +171,6 @@ func (t *safeTrial) rememberedFiles(ctx context.Context) {
 		t.skein(ctx, named, "")
 	}
 	t.measure("variables: files are named", safeRounds, t.command(ctx, named))
-	if t.build == oldBuild {
-		return
-	}
 
 	t.measure("variables: files are remembered", safeRounds, t.command(ctx, "deploy variables"))
 	t.err = errors.Join(t.err, os.Remove(filepath.Join(t.folder, "live.env")))
@@ -232,12 +231,10 @@ func (t *safeTrial) gate(ctx context.Context) {
 	edit("v2", "data")
 	t.measure("gate: all changed, API, plan", safeRounds, t.planRequest(ctx, "plan", ""))
 	t.measure("gate: all changed, with the starts of tasks", 1, t.command(ctx, "deploy"))
-	if t.build == oldBuild {
-		return
-	}
+	t.updateByHand(ctx)
 
 	for i := range 10 * t.scale { // The gate lets an empty volume go.
-		t.skein(ctx, fmt.Sprintf("exec gated_s%d -- touch /data/row", i), "")
+		t.skein(ctx, fmt.Sprintf("exec gated_s%d -- /busybox touch /data/row", i), "")
 	}
 
 	const refusal = "may start without its data"
@@ -326,19 +323,23 @@ func (t *safeTrial) runCommand(cmd *exec.Cmd, refusal string) time.Duration {
 	return 0
 }
 
-// planRequest runs a command through a relay, and returns a round that repeats its last request for a plan.
 func (t *safeTrial) planRequest(ctx context.Context, line, refusal string) safeRound {
+	return t.lastRequest(ctx, "/plan", line, refusal)
+}
+
+// lastRequest runs a command through a relay, and returns a round that repeats its last request whose path has that ending.
+func (t *safeTrial) lastRequest(ctx context.Context, ending, line, refusal string) safeRound {
 	daemon := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", t.Nodes[0].Socket)
 	}}
 
-	var plan atomic.Pointer[func() *http.Request]
+	var last atomic.Pointer[func() *http.Request]
 	relay := &http.Server{Handler: &httputil.ReverseProxy{Transport: daemon, Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: "skein"})
-		if !strings.HasSuffix(r.Out.URL.Path, "/plan") {
+		if !strings.HasSuffix(r.Out.URL.Path, ending) {
 			return
 		}
-		body, _ := io.ReadAll(r.Out.Body) // The daemon refuses one that is cut.
+		body, _ := io.ReadAll(r.In.Body) // The daemon refuses one that is cut.
 		original := r.Out.Clone(ctx)
 		again := func() *http.Request {
 			request := original.Clone(ctx)
@@ -346,7 +347,7 @@ func (t *safeTrial) planRequest(ctx context.Context, line, refusal string) safeR
 			return request
 		}
 		r.Out.Body = again().Body
-		plan.Store(&again)
+		last.Store(&again)
 	}}}
 	defer relay.Close()
 
@@ -360,12 +361,12 @@ func (t *safeTrial) planRequest(ctx context.Context, line, refusal string) safeR
 	go relay.Serve(listener)
 
 	t.runCommand(exec.CommandContext(ctx, t.opts.binary, strings.Fields("-H unix://"+socket+" "+line)...), refusal)
-	if t.err == nil && plan.Load() == nil {
-		t.err = fmt.Errorf("%q has asked for no plan", line)
+	if t.err == nil && last.Load() == nil {
+		t.err = fmt.Errorf("%q has sent no request to %s", line, ending)
 	}
 
 	return func() time.Duration {
-		response, err := daemon.RoundTrip((*plan.Load())())
+		response, err := daemon.RoundTrip((*last.Load())())
 		if err != nil {
 			t.err = err
 			return 0
@@ -374,7 +375,7 @@ func (t *safeTrial) planRequest(ctx context.Context, line, refusal string) safeR
 
 		text, err := io.ReadAll(response.Body)
 		if err != nil || response.StatusCode != http.StatusOK || !bytes.Contains(text, []byte(refusal)) {
-			t.err = errors.Join(err, fmt.Errorf("the plan of %q: %s: %.300s", line, response.Status, text))
+			t.err = errors.Join(err, fmt.Errorf("the request of %q: %s: %.300s", line, response.Status, text))
 		}
 		return 0
 	}
