@@ -19,7 +19,7 @@ import (
 
 // The ways out of a disaster, word for word as docs/operate/recovery.md has them.
 const (
-	forceNewCluster = "docker swarm init --force-new-cluster"
+	forceNewCluster = "skein swarm init --force-new-cluster"
 	makeRecoveryKey = "skein swarm recovery-key recovery.key"
 	backUpCluster   = "skein swarm backup --recovery-key age1… /mnt/backup/cluster.backup"
 	restoreCluster  = "skein swarm restore --recovery-key recovery.key /mnt/backup/cluster.backup"
