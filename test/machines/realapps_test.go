@@ -17,6 +17,8 @@ type realApp struct {
 	name   string
 	images []baseImage
 	scaled string // the service that gets a second replica
+	// hasOnlyAssets says that its volumes hold only an image's files. They follow the image here, and under Compose a user deletes them.
+	hasOnlyAssets bool
 	// probes read what a user can tell about the app. The first one's URL also takes the records.
 	probes []probe
 }
@@ -38,6 +40,8 @@ var realApps = []realApp{
 		name:   "php",
 		images: []baseImage{phpImage, nginxImage},
 		scaled: "php",
+
+		hasOnlyAssets: true,
 		probes: []probe{
 			{url: "http://$server:8002/", showsEdition: true, showsRecords: true},
 			{url: "http://$server:8002/build/app.css"},
@@ -180,7 +184,11 @@ func (c *comparison) deploy() {
 func (c *comparison) edit() {
 	c.want.edition = "second edition"
 	c.onBoth(func(p *platform, app realApp) error {
-		return p.inProject(app, "sed -i 's/first edition/second edition/' $(grep -ls 'first edition' *); "+p.deployCommand)
+		edit := "sed -i 's/first edition/second edition/' $(grep -ls 'first edition' *); "
+		if p == c.compose && app.hasOnlyAssets {
+			edit += "docker compose --progress quiet down --volumes; "
+		}
+		return p.inProject(app, edit+p.deployCommand)
 	})
 }
 
