@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/api/specdefault"
 	"skein/manager/diagnose"
 	"skein/manager/lineage"
-	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -60,7 +62,7 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 	advice := r.ifIntended()
 	if seen.mayBeStarting {
 		advice = ifSlowToStart
-		if seen.oldServes && orchestrator.StartsFirst(r.tx, r.svc) {
+		if seen.oldServes && specdefault.UpdateConfig(r.svc.Spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst {
 			advice += ". If it waits for a lock that the old task holds, set update_config to order: stop-first"
 		}
 		advice += ". " + r.ifIntended()
