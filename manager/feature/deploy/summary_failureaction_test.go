@@ -24,6 +24,7 @@ func TestAPlanShowsTheFailureActionOfTheFiles(t *testing.T) {
 		{name: "pause is added", before: action(""), after: action("pause"), want: []string{"(none) → pause"}},
 		{name: "pause goes with its update_config", before: action("pause"), after: none, want: []string{"pause → (none)"}},
 		{name: "continue is removed", before: action("continue"), after: action(""), want: []string{"continue → (none)"}},
+		{name: "continue goes with its update_config", before: action("continue"), after: none, want: []string{"continue → (none)"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -31,8 +32,10 @@ func TestAPlanShowsTheFailureActionOfTheFiles(t *testing.T) {
 				c.deploy(shop(app("web", "v1", withoutConfig, test.before)), project.Succeeded)
 
 				var got []string
+				var showsImage bool
 				for _, change := range c.plan(shop(app("web", "v2", withoutConfig, test.after))).Changes {
 					for _, fact := range change.Summary {
+						showsImage = showsImage || fact == "image v1 → v2"
 						if values, isAction := strings.CutPrefix(fact, key); isAction {
 							got = append(got, values)
 						}
@@ -40,6 +43,9 @@ func TestAPlanShowsTheFailureActionOfTheFiles(t *testing.T) {
 				}
 				if !slices.Equal(got, test.want) {
 					t.Errorf("got %q, want %q", got, test.want)
+				}
+				if !showsImage {
+					t.Error("the summary has lost its other facts")
 				}
 			})
 		})
